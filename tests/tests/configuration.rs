@@ -276,7 +276,7 @@ fn a_hostile_line_of_a_script_costs_its_own_command_and_no_other() {
     let home = Home::new();
     let long = "x".repeat(10 * 1024 * 1024);
     let deep = format!("DEFINE QLOCAL({}", "(".repeat(2000));
-    let name = format!("DEFINE QLOCAL({})", "A".repeat(49));
+    let name = format!("DEFINE QLOCAL({})", "A".repeat(256));
     let lines = [
         ("DEFINE QLOCAL(A)", false),
         (&long, true),

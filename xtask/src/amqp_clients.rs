@@ -1,4 +1,4 @@
-//! Installs the stock AMQP clients that the tests run, and lints the Java and JavaScript code.
+//! Installs the stock AMQP clients and the Artemis that the tests run, and lints the Java and JavaScript code.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -18,10 +18,10 @@ const PMD: [&str; 2] = [
 
 /// Returns the value of `FERRYMQ_AMQP_CLIENTS`. If a client cannot be installed, its tests are listed as skipped.
 pub(crate) fn install(workspace: &Workspace, python: &Python) -> PathBuf {
-    let jms = |name, profile: Option<&str>| {
+    let jms = |name, arguments: &[&str]| {
         install_one(workspace, name, JMS, |folder| {
             let mut maven = maven(workspace, JMS);
-            maven.arg("dependency:copy-dependencies").args(profile);
+            maven.args(arguments);
             maven.arg(format!("-DoutputDirectory={}", folder.display()));
             maven
         })
@@ -32,8 +32,10 @@ pub(crate) fn install(workspace: &Workspace, python: &Python) -> PathBuf {
         pip.arg("--target").arg(folder).env("CFLAGS", "-O0");
         pip
     });
-    let (jakarta, javax) = (jms("jms", None), jms("jms-javax", Some("-Pjavax")));
-    for result in [jakarta, javax, proton, install_rhea(workspace)] {
+    let jakarta = jms("jms", &["dependency:copy-dependencies"]);
+    let javax = jms("jms-javax", &["dependency:copy-dependencies", "-Pjavax"]);
+    let artemis = jms("artemis", &["dependency:unpack@artemis"]);
+    for result in [jakarta, javax, artemis, proton, install_rhea(workspace)] {
         if let Err(Outcome::Failed(cause)) = result {
             eprintln!("xtask: continuing without an AMQP client: {cause}");
         }

@@ -10,6 +10,7 @@ mod journal;
 mod limits;
 mod link;
 mod nodes;
+mod order;
 mod replicas;
 mod replication;
 mod server;
@@ -60,6 +61,7 @@ const PARTS: &[(&str, Part)] = &[
     ),
     ("workloads", Compared(Comparison::Workloads)),
     ("deep", Compared(Comparison::Deep)),
+    ("order", Own(order::measure)),
     ("tls", Own(tls::measure)),
     ("channel", Compared(Comparison::Channel)),
     ("authority", Own(authority::measure)),

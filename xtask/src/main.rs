@@ -77,7 +77,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ),
     (
         "compare",
-        "compare the speed with RabbitMQ, Redis, ActiveMQ and NATS, which it installs; --help lists the options",
+        "compare the speed with RabbitMQ, Redis, ActiveMQ, Artemis and NATS, which it installs; --help lists the options",
     ),
     (
         "upgrade",

@@ -6,7 +6,7 @@ use ferrymq_message::Message;
 use ferrymq_mqsc::Command;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::v1::messaging_client::MessagingClient;
-use ferrymq_types::{MESSAGE_LENGTH_MAX, ReasonCode};
+use ferrymq_types::{MESSAGE_LENGTH_MAX, QueueName, ReasonCode};
 use futures::TryStreamExt as _;
 use futures::future::BoxFuture;
 use tonic::service::Routes;
@@ -115,7 +115,10 @@ impl Client {
         let found = self
             .display(qmgr, Command::new("DISPLAY", noun, name).flag("ALL"))
             .await?;
-        let found = found.into_iter().find(|object| object.get(noun) == name);
+        let found = found.into_iter().find(|object| {
+            let own = object.get(noun);
+            own == name || (noun == "QUEUE" && QueueName::are_same(own, name))
+        });
         found.ok_or_else(|| {
             Error::of(
                 ReasonCode::UNKNOWN_OBJECT_NAME,
@@ -173,8 +176,10 @@ impl Client {
 
     /// The status of the queue with exactly this name.
     pub(crate) async fn queue(&self, qmgr: &str, name: &str) -> Result<Option<pb::QueueSummary>> {
-        let queues = self.status(qmgr, name).await?.queues;
-        Ok(queues.into_iter().find(|queue| queue.name == name))
+        let queues = self.status(qmgr, &QueueName::mq_form(name)).await?.queues;
+        Ok(queues
+            .into_iter()
+            .find(|queue| QueueName::are_same(&queue.name, name)))
     }
 
     pub(crate) async fn groups(&self, qmgr: &str) -> Result<Vec<pb::DeadGroup>> {

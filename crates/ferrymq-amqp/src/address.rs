@@ -54,7 +54,8 @@ pub struct Address {
 impl Address {
     /// Reads `NAME`, `topic://NAME`, `queue://NAME`, `queue:///NAME` or `queue://QMGR/NAME`.
     ///
-    /// A prefix overrides `kind`. With neither, it is a queue.
+    /// A prefix overrides `kind`. With neither, it is a queue. IBM MQ's queue option `targetClient` is dropped, because no message is
+    /// stored with an MQRFH2.
     #[must_use]
     pub fn parse(text: &str, kind: Option<NodeKind>) -> Self {
         let (kind, queue_manager, name) = if let Some(name) = text.strip_prefix("topic://") {
@@ -67,6 +68,10 @@ impl Address {
         } else {
             (kind.unwrap_or(NodeKind::Queue), "", text)
         };
+        let name = (name.strip_suffix(['0', '1']))
+            .and_then(|it| it.strip_suffix("?targetClient="))
+            .filter(|_| !kind.is_topic())
+            .unwrap_or(name);
         Self {
             kind,
             name: name.to_owned(),

@@ -80,6 +80,23 @@ pub enum Event {
     CloseRequested(Option<Error>),
     /// The last event. Every link and transaction has ended. Write the remaining output, then close the socket.
     Closed(Ending),
+    /// A presettled, non-durable message was refused for a passing reason. Its link goes on, and its producer is not told.
+    Discarded(Error),
+}
+
+impl Event {
+    /// The channel of the session on which a message, an outcome, a declare or a discharge arrived. The peer orders its work only
+    /// within a session.
+    #[must_use]
+    pub const fn session(&self) -> Option<u16> {
+        if let Self::Received { link, .. } | Self::Settled { link, .. } = self {
+            Some(link.channel)
+        } else if let Self::Declared { receipt, .. } | Self::Discharged { receipt, .. } = self {
+            Some(receipt.link.channel)
+        } else {
+            None
+        }
+    }
 }
 
 /// What the owner has decided.
@@ -103,7 +120,7 @@ pub enum Command {
         /// What was requested, with the address of a dynamic node, and without filters that are not applied.
         /// For a lookup, the subscription that was found.
         terminus: Terminus,
-        /// Bytes of the longest encoded message that a producer may send; a longer one detaches it. Unused for a consumer.
+        /// Bytes of the longest encoded message that a producer may send; a longer one is rejected. Unused for a consumer.
         message_size_max: u32,
     },
     /// Sends a message to a consumer, for one credit.
@@ -118,7 +135,8 @@ pub enum Command {
     /// No message is left for a consumer that drains: its credit is used up. Ignored if it no longer drains.
     /// Under back pressure it fails with [`CommandError::NoCredit`], and the drain is reported again later.
     Drained(LinkId),
-    /// Answers the event that had this receipt.
+    /// Answers the event that had this receipt. A rejection that the producer cannot hear leads to [`Event::Detached`] or
+    /// [`Event::Discarded`].
     Settle {
         /// From the event.
         receipt: Receipt,
@@ -197,6 +215,10 @@ pub struct Receipt {
     pub(crate) link: LinkId,
     /// `None` if the peer has settled the delivery and expects no answer.
     pub(crate) delivery_id: Option<u32>,
+    /// The delivery tag, if the producer is anonymous. Its errors must name it.
+    pub(crate) tag: Option<Box<[u8]>>,
+    /// The message is presettled and not durable, so its producer allows for its loss.
+    pub(crate) is_best_effort: bool,
     pub(crate) size: usize,
     pub(crate) subject: Subject,
 }

@@ -2,7 +2,7 @@
 
 use fe2o3_amqp_types::definitions::{self, ErrorCondition, Fields};
 use serde_amqp::Value;
-use serde_amqp::primitives::Symbol;
+use serde_amqp::primitives::{Binary, Symbol};
 
 use ferrymq_types::ReasonCode;
 
@@ -11,6 +11,28 @@ use crate::wire::Item;
 
 /// Bytes of a description that are sent. With them a frame still fits the smallest frame size, 512 bytes.
 const DESCRIPTION_LENGTH_MAX: usize = 400;
+
+/// Bytes of the `info` that holds a delivery tag, without the tag.
+const TAG_INFO_LENGTH: usize = 24;
+
+/// Refusals that concern one message or one moment, so that the producer's next message may be accepted.
+const PASSING: [ReasonCode; 15] = [
+    ReasonCode::DATA_LENGTH_ERROR,
+    ReasonCode::LIMIT_EXCEEDED,
+    ReasonCode::MSG_TOO_BIG_FOR_CHANNEL,
+    ReasonCode::MSG_TOO_BIG_FOR_Q,
+    ReasonCode::MSG_TOO_BIG_FOR_Q_MGR,
+    ReasonCode::PROPERTIES_TOO_BIG,
+    ReasonCode::PUBLICATION_FAILURE,
+    ReasonCode::PUT_INHIBITED,
+    ReasonCode::CLUSTER_PUT_INHIBITED,
+    ReasonCode::Q_FULL,
+    ReasonCode::Q_SPACE_NOT_AVAILABLE,
+    ReasonCode::RESOURCE_PROBLEM,
+    ReasonCode::STORAGE_MEDIUM_FULL,
+    ReasonCode::STORAGE_NOT_AVAILABLE,
+    ReasonCode::SYNCPOINT_LIMIT_REACHED,
+];
 
 pub(crate) const ROLLBACK: &str = "amqp:transaction:rollback";
 
@@ -21,6 +43,7 @@ pub struct Error {
     condition: String,
     description: String,
     info: Option<Box<Fields>>,
+    is_passing: bool,
 }
 
 impl Error {
@@ -31,6 +54,7 @@ impl Error {
             condition: condition.to_owned(),
             description: description.into(),
             info: None,
+            is_passing: false,
         }
     }
 
@@ -60,7 +84,10 @@ impl Error {
             _ => "amqp:precondition-failed",
         };
         let (number, name) = (reason.get(), reason.name().unwrap_or("unknown reason"));
-        Self::new(condition, format!("{number} {name}: {detail}"))
+        Self {
+            is_passing: PASSING.contains(&reason),
+            ..Self::new(condition, format!("{number} {name}: {detail}"))
+        }
     }
 
     /// Closes a connection and tells the peer where to connect instead.
@@ -93,6 +120,19 @@ impl Error {
     #[must_use]
     pub fn description(&self) -> &str {
         &self.description
+    }
+
+    pub(crate) const fn is_passing(&self) -> bool {
+        self.is_passing
+    }
+
+    /// Names the message that failed. The description makes room for that.
+    pub(crate) fn add_delivery_tag(&mut self, tag: &[u8]) {
+        let room = DESCRIPTION_LENGTH_MAX.saturating_sub(TAG_INFO_LENGTH.saturating_add(tag.len()));
+        self.description
+            .truncate(self.description.floor_char_boundary(room));
+        let info = self.info.get_or_insert_with(|| Box::new(Fields::new()));
+        info.insert("delivery-tag".into(), Value::Binary(Binary::from(tag)));
     }
 
     pub(crate) fn from_wire(error: definitions::Error) -> Self {
@@ -141,7 +181,7 @@ pub enum Fault {
     /// The protocol header is not that of AMQP 1.0.
     #[error("the peer speaks {0}")]
     WrongProtocol(Protocol),
-    /// A frame's size or offset is impossible or beyond the limit.
+    /// A frame's size, offset, channel or handle is impossible or beyond the limit.
     #[error("invalid frame: {0}")]
     Framing(String),
     /// A frame's body is no valid performative.
@@ -159,6 +199,9 @@ pub enum Fault {
     /// The peer sent nothing, or read nothing, for the idle timeout.
     #[error("the peer was idle for too long")]
     IdleTimeout,
+    /// An `attach` has the handle of another link.
+    #[error("protocol violation: an attach uses the handle of another link")]
+    HandleInUse,
 }
 
 impl Fault {
@@ -166,6 +209,7 @@ impl Fault {
         let condition = match self {
             Self::WrongProtocol(_) | Self::Framing(_) => "amqp:connection:framing-error",
             Self::Malformed(_) => "amqp:decode-error",
+            Self::HandleInUse => "amqp:session:handle-in-use",
             Self::Violation(_) => "amqp:not-allowed",
             Self::Limit(_) | Self::HandshakeTimeout | Self::IdleTimeout => {
                 "amqp:resource-limit-exceeded"

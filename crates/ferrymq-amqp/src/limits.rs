@@ -10,22 +10,22 @@ use ferrymq_types::{MESSAGE_LENGTH_MAX, UNIT_OF_WORK_MESSAGES_DEFAULT};
 pub struct Limits {
     /// Bytes of a frame once the connection is open. Default 256 KiB.
     pub frame_size_max: u32,
-    /// Bytes of a frame before that, and of any performative. Default 32 KiB: the standard's 512 bytes hold no bearer token.
+    /// Bytes of a frame before that, and of any performative without its selector. Default 32 KiB: the standard's 512 bytes hold no bearer token.
     pub control_size_max: u32,
-    /// Sessions. Default 1,024.
+    /// Sessions. Default 4,096.
     pub sessions_max: u16,
-    /// Links of all sessions, including those that are being attached or detached. Default 2,048.
+    /// Links of all sessions, including those that are being attached or detached. Default 16,384.
     /// Exceeding it ends the connection, so the owner should refuse links at a lower number.
     pub links_max: u32,
-    /// Open transactions. A further one is refused. Default 1,024.
+    /// Open transactions. A further one is refused. Default 4,096.
     pub transactions_max: usize,
     /// Messages that one producer may send ahead of the owner's answers. Default 1,000.
     pub producer_credit: u32,
     /// Unsettled deliveries of one consumer. At the limit it has no credit. Default 10,000.
     pub unsettled_max: u32,
-    /// Bytes of received messages that the owner has not answered. At the limit input pauses. Default 16 MiB.
+    /// Bytes of received messages and attaches that the owner has not answered. At the limit input pauses. Default 16 MiB.
     pub unanswered_bytes_max: usize,
-    /// Bytes of all messages of which only some frames have arrived. The link that exceeds it is detached.
+    /// Bytes of all messages of which only some frames have arrived. The message that exceeds it is rejected.
     /// Default 101 MiB: the longest message with its other sections.
     pub incomplete_bytes_max: usize,
     /// Bytes of output at which transfers pause. Input pauses at twice this plus a frame. Default 256 KiB.
@@ -46,9 +46,9 @@ impl Default for Limits {
         Self {
             frame_size_max: 256 * 1024,
             control_size_max: 32 * 1024,
-            sessions_max: 1024,
-            links_max: 2048,
-            transactions_max: 1024,
+            sessions_max: 4096,
+            links_max: 16_384,
+            transactions_max: 4096,
             producer_credit: 1000,
             unsettled_max: UNIT_OF_WORK_MESSAGES_DEFAULT,
             unanswered_bytes_max: 16 * 1024 * 1024,

@@ -11,7 +11,7 @@ use serde_amqp::described::Described;
 use serde_amqp::descriptor::Descriptor;
 use serde_amqp::primitives::{Array, Symbol};
 
-use crate::{Address, LinkId, NodeKind};
+use crate::{Address, Error, LinkId, NodeKind};
 
 pub(crate) const SHARED_SUBSCRIPTIONS: &str = "SHARED-SUBS";
 const SHARED: &str = "shared";
@@ -130,8 +130,16 @@ impl AttachRequest {
         }
     }
 
-    /// `None` for a selector that is not text: leaving it out would deliver messages that the consumer did not ask for.
-    pub(crate) fn from_wire(link: LinkId, attach: &Attach, is_transacted: bool) -> Option<Self> {
+    /// The error refuses the link.
+    pub(crate) fn from_wire(
+        link: LinkId,
+        attach: &Attach,
+        is_transacted: bool,
+    ) -> Result<Self, Error> {
+        if attach.incomplete_unsettled {
+            let text = "links cannot be resumed; attach without unsettled deliveries";
+            return Err(Error::new("amqp:not-implemented", text));
+        }
         let (role, terminus) = match (&attach.role, &attach.source, attach.target.as_deref()) {
             (definitions::Role::Sender, _, Some(TargetArchetype::Target(target))) => {
                 let terminus = Terminus {
@@ -150,7 +158,7 @@ impl AttachRequest {
                 (Role::Lookup, Terminus::with_capabilities(capabilities))
             }
         };
-        Some(Self {
+        Ok(Self {
             link,
             name: attach.name.clone(),
             role,
@@ -178,11 +186,17 @@ impl Terminus {
         }
     }
 
-    fn from_source(source: &Source) -> Option<Self> {
+    fn from_source(source: &Source) -> Result<Self, Error> {
         let filters = source.filter.as_ref();
         let selector = match SELECTOR.find(filters).map(|(_, filter)| &filter.value) {
             Some(Value::String(text)) => Some(text.clone()).filter(|it| !it.trim().is_empty()),
-            Some(_) => return None,
+            // Leaving it out would deliver messages that the consumer did not ask for.
+            Some(_) => {
+                return Err(Error::new(
+                    "amqp:invalid-field",
+                    "the selector is not a string",
+                ));
+            }
             None => None,
         };
         let mut terminus = Self {
@@ -197,13 +211,19 @@ impl Terminus {
         // Qpid JMS asks for copies from topics too.
         terminus.is_browser = matches!(source.distribution_mode, Some(DistributionMode::Copy))
             && !terminus.destination().is_some_and(|it| it.kind.is_topic());
-        Some(terminus)
+        Ok(terminus)
     }
 
     /// The source of our `attach`. It has only the filters that are applied (3.5.3).
     pub(crate) fn into_source(self, requested: Source) -> Source {
         let filters = requested.filter.as_ref();
         let capabilities = self.capabilities();
+        let is_topic = self.destination().is_some_and(|it| it.kind.is_topic());
+        let mode = if self.is_browser || is_topic {
+            DistributionMode::Copy
+        } else {
+            DistributionMode::Move
+        };
         let selector = self.selector.map(|it| SELECTOR.applied(filters, it.into()));
         let no_local = self
             .no_local
@@ -222,6 +242,8 @@ impl Terminus {
             durable,
             expiry_policy,
             filter: (!filter.is_empty()).then_some(filter),
+            timeout: 0,
+            distribution_mode: Some(mode),
             dynamic_node_properties: None,
             capabilities,
             ..requested
@@ -246,6 +268,15 @@ impl Terminus {
         ];
         let symbols: Vec<Symbol> = names.into_iter().flatten().map(Symbol::from).collect();
         (!symbols.is_empty()).then_some(Array(symbols))
+    }
+}
+
+/// Bytes of the selector of a link.
+pub(crate) fn selector_length(attach: &Attach) -> usize {
+    let filters = attach.source.as_ref().and_then(|it| it.filter.as_ref());
+    match SELECTOR.find(filters).map(|(_, filter)| &filter.value) {
+        Some(Value::String(text)) => text.len(),
+        Some(_) | None => 0,
     }
 }
 

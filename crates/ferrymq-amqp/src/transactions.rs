@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use fe2o3_amqp_types::messaging::DeliveryState;
 use fe2o3_amqp_types::primitives::Binary;
 use fe2o3_amqp_types::transaction::{Declare, Discharge};
 
@@ -12,6 +13,8 @@ use crate::{Error, LinkId, Outcome, TransactionId};
 
 /// Bytes of a message to the coordinator.
 pub(crate) const CONTROL_SIZE_MAX: u32 = 4096;
+
+pub(crate) const UNKNOWN_ID: &str = "amqp:transaction:unknown-id";
 
 /// An id that no transaction has.
 const UNKNOWN: TransactionId = TransactionId(0);
@@ -170,8 +173,16 @@ impl Transactions {
     }
 }
 
+pub(crate) fn transaction_of(state: Option<&DeliveryState>) -> Option<TransactionId> {
+    if let Some(DeliveryState::TransactionalState(state)) = state {
+        Some(TransactionId::from_wire(&state.txn_id))
+    } else {
+        None
+    }
+}
+
 pub(crate) fn unknown_transaction() -> Error {
-    Error::new("amqp:transaction:unknown-id", "the transaction is not open")
+    Error::new(UNKNOWN_ID, "the transaction is not open")
 }
 
 /// The owner's answer to a declare or discharge, as the peer must hear it.

@@ -15,6 +15,7 @@ mod client_authentication;
 mod parse;
 mod pattern;
 mod precedence;
+mod queue_profiles;
 mod review;
 mod rights;
 mod roles;

@@ -12,6 +12,8 @@ use ferrymq_objects::{
 };
 use ferrymq_types::{QueueManagerName, QueueName};
 
+use crate::queue_profiles::QueueForms;
+
 /// The group that everybody is in.
 ///
 /// Source: IBM MQ, "MQZ_CHECK_AUTHORITY": the group `nobody`, to which all entities are assumed to belong.
@@ -74,7 +76,7 @@ pub fn records_decide(queue_manager: &QueueManager) -> bool {
 }
 
 /// The records that count for a user and an object. What they allow adds up; of one user or group no more than one counts, whatever the
-/// others would allow.
+/// others would allow. Only for a queue with an adapted name can there be several, and then an authority must be in all of them.
 #[must_use]
 pub fn grants<'a>(
     queue_manager: &'a QueueManager,
@@ -86,14 +88,20 @@ pub fn grants<'a>(
     let groups = groups.filter(|g| *g != EVERYBODY).chain([EVERYBODY]);
     let groups = groups.map(|g| Entity::Group(g.to_owned()));
     let principal = Entity::Principal(user.name.clone());
+    let is_queue = object == AuthorityObject::Queue;
+    let forms = is_queue
+        .then(|| QueueForms::of(queue_manager, name))
+        .flatten();
     let covering: Vec<_> = queue_manager
         .authorities
         .iter()
-        .filter(|(profile, _)| profile.object() == object && covers(profile, name))
+        .filter(|(profile, _)| {
+            profile.object() == object && (forms.is_some() || covers(profile, name))
+        })
         .collect();
     core::iter::once(principal)
         .chain(groups)
-        .filter_map(|entity| {
+        .flat_map(|entity| {
             let records = covering.iter().filter_map(|(profile, records)| {
                 let (entity, authorities) = records.get_key_value(&entity)?;
                 Some(Grant {
@@ -102,9 +110,16 @@ pub fn grants<'a>(
                     authorities,
                 })
             });
-            records.max_by(|a, b| specificity(a.profile.as_str(), b.profile.as_str()))
+            match &forms {
+                Some(forms) => forms.deciding(&records.collect::<Vec<_>>()),
+                None => Vec::from_iter(most_specific(records)),
+            }
         })
         .collect()
+}
+
+pub(crate) fn most_specific<'a>(records: impl Iterator<Item = Grant<'a>>) -> Option<Grant<'a>> {
+    records.max_by(|a, b| specificity(a.profile.as_str(), b.profile.as_str()))
 }
 
 /// The right to define objects is looked up by the name of their kind, which no pattern of names covers.
@@ -125,7 +140,13 @@ pub fn rights(
     name: &str,
 ) -> BTreeSet<Authority> {
     let grants = grants(queue_manager, user, object, name);
-    grants.iter().flat_map(|g| g.authorities).copied().collect()
+    let of_entities = grants.chunk_by(|a, b| a.entity == b.entity);
+    of_entities
+        .flat_map(|records| {
+            let all = records.iter().flat_map(|g| g.authorities).copied();
+            all.filter(move |authority| records.iter().all(|g| g.authorities.contains(authority)))
+        })
+        .collect()
 }
 
 /// Which of two profiles that cover a name is more specific: `Greater` is the first. From left to right, a character beats `?`, which

@@ -98,7 +98,8 @@ pub fn check_queue_enforceable(
     objects: &QueueManager,
     queue: &QueueName,
 ) -> Result<(), Unenforceable> {
-    let name = KeptName::new(KeptKind::Policy, queue.as_str()).ok();
+    let queue = queue.mq_name();
+    let name = KeptName::new(KeptKind::Policy, queue).ok();
     let policy = name.and_then(|name| objects.kept.get(&name));
     let sets = |keyword| policy.is_some_and(|policy| policy.kept.get(keyword).is_some());
     if sets("SIGNALG") || sets("ENCALG") {

@@ -55,7 +55,9 @@ impl Alert {
             Self::Unattended => "no rule or operator has handled its dead letters for 15 minutes",
             Self::Growing => "more dead letters arrive than leave",
             Self::Urgent => "a dead letter matched a rule with ALERT(YES)",
-            Self::Held => "no backout or dead-letter queue accepts a failed message",
+            Self::Held => {
+                "no backout or dead-letter queue accepts a failed message, or ORDERACT(HOLD) keeps it"
+            }
             Self::Faulted => "a poison message stopped the queue",
             Self::Looping => "a message is held to prevent a dead-letter loop",
             Self::Refused => "a backout or dead-letter queue refused a message",

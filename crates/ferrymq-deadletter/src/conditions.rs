@@ -1,6 +1,6 @@
 //! Which dead messages a rule is for.
 
-use ferrymq_types::{Glob, MessageDescriptor};
+use ferrymq_types::{Glob, MessageDescriptor, QueueName};
 
 use crate::cause_hash;
 
@@ -75,8 +75,6 @@ impl Conditions {
     pub fn fit(&self, subject: &Subject<'_>) -> bool {
         let d = subject.descriptor;
         let texts = [
-            (&self.operation, subject.operation),
-            (&self.origin_queue, subject.origin_queue),
             (&self.origin_queue_manager, subject.origin_queue_manager),
             (
                 &self.application_identity_data,
@@ -84,9 +82,17 @@ impl Conditions {
             ),
             (&self.application_name, &d.put_application_name),
             (&self.format, subject.format),
-            (&self.reply_queue, &d.reply_to_queue),
             (&self.reply_queue_manager, &d.reply_to_queue_manager),
             (&self.user, &d.user_identifier),
+        ];
+        let queues = [
+            (&self.operation, subject.origin_queue, subject.operation),
+            (
+                &self.origin_queue,
+                subject.origin_queue,
+                subject.origin_queue,
+            ),
+            (&self.reply_queue, &d.reply_to_queue, &d.reply_to_queue),
         ];
         let persistence = match d.persistence {
             ferrymq_types::Persistence::NonPersistent => 0,
@@ -103,6 +109,9 @@ impl Conditions {
             && self
                 .application_type
                 .is_none_or(|wanted| application_type == Some(wanted))
+            && queues.iter().all(|(pattern, queue, text)| {
+                pattern.as_ref().is_none_or(|p| fits_queue(p, queue, text))
+            })
             && texts
                 .iter()
                 .all(|(pattern, text)| pattern.as_ref().is_none_or(|p| fits(p, text)))
@@ -111,6 +120,19 @@ impl Conditions {
                 .as_ref()
                 .is_none_or(|cause| fits_cause(cause, subject.cause))
     }
+}
+
+/// As [`fits`], for a text that may start with the name of `queue`. The pattern may be written for either form of that name.
+fn fits_queue(pattern: &str, queue: &str, text: &str) -> bool {
+    let fits_adapted = || {
+        let rest = text.strip_prefix(queue)?;
+        let name = QueueName::new(queue)
+            .ok()
+            .filter(QueueName::has_two_forms)?;
+        let matches = |form: &str| fits(pattern, &[form, rest].concat());
+        Some(name.is_pattern_for(name.mq_name(), pattern, matches))
+    };
+    fits(pattern, text) || QueueName::are_same(pattern, text) || fits_adapted() == Some(true)
 }
 
 fn fits_cause(wanted: &str, cause: &str) -> bool {

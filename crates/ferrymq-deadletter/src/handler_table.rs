@@ -243,10 +243,12 @@ fn excerpt(text: &str) -> String {
 /// Refuses a name or pattern that can match nothing: the rule would be skipped, and a later one might discard the message.
 fn check_value(keyword: &str, value: &str) -> Result<(), String> {
     let (length_max, is_name, is_pattern) = match keyword {
-        "DESTQ" | "DESTQM" | "REPLYQ" | "REPLYQM" => (QueueName::LENGTH_MAX, true, true),
+        "DESTQ" | "REPLYQ" => (QueueName::FULL_LENGTH_MAX, true, true),
+        "DESTQM" | "REPLYQM" => (QueueName::LENGTH_MAX, true, true),
         "FWDQ" if ["&DESTQ", "&REPLYQ"].contains(&value.trim()) => return Ok(()),
         "FWDQM" if ["&DESTQM", "&REPLYQM"].contains(&value.trim()) => return Ok(()),
-        "FWDQ" | "FWDQM" => (QueueName::LENGTH_MAX, true, false),
+        "FWDQ" => (QueueName::FULL_LENGTH_MAX, true, false),
+        "FWDQM" => (QueueName::LENGTH_MAX, true, false),
         "APPLIDAT" => (32, false, true),
         "APPLNAME" => (28, false, true),
         "USERID" => (12, false, true),
@@ -259,8 +261,13 @@ fn check_value(keyword: &str, value: &str) -> Result<(), String> {
         value.trim()
     };
     let shown = excerpt(value);
+    let signs = if keyword.ends_with('Q') {
+        "./_%-:"
+    } else {
+        "./_%"
+    };
     let is_valid =
-        |c: char| c.is_ascii_alphanumeric() || "./_%".contains(c) || is_pattern && "*?".contains(c);
+        |c: char| c.is_ascii_alphanumeric() || signs.contains(c) || is_pattern && "*?".contains(c);
     let name = value.strip_suffix(";POISON").unwrap_or(value);
     if is_name && let Some(c) = name.chars().find(|c| !is_valid(*c)) {
         return Err(format!(

@@ -121,6 +121,12 @@ pub(crate) struct Key {
 }
 
 impl Key {
+    /// Before all others.
+    pub(crate) const FIRST: Self = Self {
+        rank: 0,
+        sequence: Sequence::ZERO,
+    };
+
     /// Behind all others.
     pub(crate) const LAST: Self = Self {
         rank: u8::MAX,

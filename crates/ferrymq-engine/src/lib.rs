@@ -51,12 +51,15 @@ pub use api::{
 };
 pub use api::{Consequence, RuleHits, Survey};
 pub use api::{ConsumerFilter, MoveCounts, Offer, Presence, Readiness};
+#[doc(hidden)]
 pub use bodies::buffer_of;
 pub use channels::sender_row_at_start;
 pub use engine::{Engine, EngineBuilder, PutAdmission};
+#[doc(hidden)]
 pub use entry::row_of;
 pub use ferrymq_types::MoveExpiry;
 pub use handlers::queue_admin::SETTABLE;
 pub use handlers::routing::{REPORT_DATA_LENGTH, report_about};
 pub use journal::account_name;
 pub use limits::{Limits, OUTCOME_KEPT};
+pub use topics::{TEMPORARY_TOPIC_PREFIX, is_temporary_topic};

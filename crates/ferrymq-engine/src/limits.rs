@@ -26,7 +26,8 @@ pub struct Limits {
     pub account_entries_max: usize,
     /// Dynamic queues, temporary and permanent ones together. Beyond: 2102. Default 10,000.
     pub dynamic_queues_max: usize,
-    /// Outcomes of units of work that are kept; beyond, the oldest go before [`OUTCOME_KEPT`] is over. Default 1,000,000.
+    /// Outcomes of units of work that are kept; beyond, the busiest producer's oldest go before [`OUTCOME_KEPT`] is over. With those of
+    /// earlier runs there can be twice as many. Default 1,000,000.
     pub outcomes_max: usize,
 }
 

@@ -409,7 +409,7 @@ pub(crate) fn load_definition(
     bytes: &[u8],
 ) -> Result<(), FormatError> {
     let row = pb::DefinitionRow::decode(bytes)?;
-    let key = |class, name: &str| DefinitionKey::Object(class, name.to_owned());
+    let key = DefinitionKey::object;
     let (owner, key) = match row.definition.ok_or(FormatError::Missing("definition"))? {
         Definition::QueueManager(stored) => {
             let attributes = read(stored.attributes, QueueManagerAttributes::from_attributes)?;

@@ -55,7 +55,7 @@ impl Given {
         };
         AuthorityProfile::new(object, text).ok_or_else(|| {
             let message = format!(
-                "invalid profile: use at most {AUTHORITY_PROFILE_LENGTH_MAX} name characters, ? and *"
+                "invalid profile: use at most {AUTHORITY_PROFILE_LENGTH_MAX} name characters, ? and * (255 for queues)"
             );
             SyntaxError::at(second.end, text, message)
         })

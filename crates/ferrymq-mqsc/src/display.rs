@@ -6,6 +6,7 @@ use ferrymq_objects::{
     AttributeValue, AuthorityProfile, Channel, ChannelRule, Entity, KeptKind, KeptObject,
     ObjectKind, Queue, QueueManager, flag_word,
 };
+use ferrymq_types::QueueName;
 
 use crate::cluster_display;
 use crate::display_table::{
@@ -303,7 +304,8 @@ pub fn display_authorities(
     let about = |profile: &AuthorityProfile| {
         query.object.is_none_or(|o| o == profile.object())
             && query.profile.as_deref().is_none_or(|name| {
-                profile.as_str() == name || (!query.exact && profile.covers(name))
+                QueueName::are_same(profile.as_str(), name)
+                    || (!query.exact && profile.covers(name))
             })
     };
     let of = |entity: &Entity| query.entity.as_ref().is_none_or(|e| e == entity);

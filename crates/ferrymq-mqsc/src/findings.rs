@@ -171,6 +171,9 @@ fn missing(
         let queue = queue_manager.queues.get(&QueueName::new(name).ok()?);
         let fits =
             matches!(queue, Some(Queue::Model(model)) if model.template.definition_type == wanted);
+        if fits && keyword == "AUTOQ" {
+            return crate::exclusive_model_problem(queue_manager, ObjectKind::ModelQueue, name);
+        }
         return (!fits).then(|| format!("there is no model queue {name} with DEFTYPE({word})"));
     }
     if names_topic(subject, keyword, queue_manager) {
@@ -192,8 +195,6 @@ fn missing(
         AttributeForm::QueueName if matches!(keyword, "RNAME" | "DLQNAME" | "EXPNAME" | "FWDQ") => {
             None
         }
-        // Not a queue, although it has the same form.
-        AttributeForm::QueueName if keyword == "CLUSTER" => None,
         // Perhaps at another queue manager.
         AttributeForm::QueueName if keyword == "DEST" => None,
         AttributeForm::QueueName => {

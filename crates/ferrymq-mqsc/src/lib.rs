@@ -14,6 +14,7 @@
 
 mod application_display;
 mod authority_commands;
+mod automatic_queues;
 mod builder;
 mod channel_commands;
 mod channel_rule_commands;
@@ -61,6 +62,7 @@ mod words;
 pub use application_display::{
     ApplicationInstance, ApplicationMember, ApplicationStatus, display_applications,
 };
+pub use automatic_queues::exclusive_model_problem;
 pub use builder::{Command, InvalidCommand};
 pub use completion::{Candidate, Completion, complete};
 pub use display::{

@@ -5,7 +5,7 @@ use ferrymq_objects::{
     DeleteKind, KeptKind, KeptName, ObjectKind, RedeliveryPattern, flag_switched_off,
     queue_manager_attribute, queue_manager_attributes,
 };
-use ferrymq_types::{ChannelName, NameError, QueueName};
+use ferrymq_types::{ChannelName, NameError, ObjectName, QueueName};
 
 use crate::authority_commands::{
     delete_authorities, display_authorities, display_rights, set_authorities,
@@ -222,7 +222,7 @@ pub(crate) fn channel_name(clause: &Clause) -> Result<ChannelName, SyntaxError> 
     ChannelName::new(&item.text).map_err(|e| bad_name(item, &e))
 }
 
-/// The name of an object of the noun; processes are called as queues are.
+/// The name of an object of the noun.
 pub(crate) fn object_name(noun: &str, clause: &Clause) -> Result<String, SyntaxError> {
     match noun {
         "CHANNEL" => channel_name(clause).map(|n| n.to_string()),
@@ -232,6 +232,11 @@ pub(crate) fn object_name(noun: &str, clause: &Clause) -> Result<String, SyntaxE
                 let item = value(clause)?;
                 let name = KeptName::new(kind, &item.text).map_err(|e| bad_name(item, &e))?;
                 Ok(name.as_str().to_owned())
+            }
+            Some(kind) if !kind.is_queue() => {
+                let item = value(clause)?;
+                let name = ObjectName::new(&item.text).map_err(|e| bad_name(item, &e))?;
+                Ok(name.to_string())
             }
             Some(_) | None => queue_name(clause).map(|n| n.to_string()),
         },

@@ -6,6 +6,7 @@ use ferrymq_objects::{
     AttributeValue, Attributes, Authority, AuthorityChange, ChannelRuleType, DeleteKind, KeptKind,
     ObjectKind, QueueManager, RuleChange,
 };
+use ferrymq_types::QueueName;
 
 use crate::dumps::skipped_template;
 use crate::export::{Attribute, Definition, Subject, definitions, words};
@@ -38,9 +39,9 @@ pub fn plan(
     let before = definitions(from);
     let mut after = definitions(to);
     after.retain(|d| d.subject == Subject::QueueManager || keep(&d.subject));
-    let wanted: BTreeSet<&Subject> = after.iter().map(|d| &d.subject).collect();
+    let wanted: BTreeSet<Subject> = after.iter().map(|d| key(&d.subject)).collect();
     let removed = before.iter().rev();
-    let removed = removed.filter(|d| !wanted.contains(&d.subject));
+    let removed = removed.filter(|d| !wanted.contains(&key(&d.subject)));
     // Queues for what failed go last: they are not deleted while a policy names them for a queue that is there. Nothing new has the name of one:
     // a script that gives it to another kind of queue is refused.
     let goes_last = |d: &&Definition| {
@@ -51,10 +52,10 @@ pub fn plan(
     let remove = |d: &Definition| Change::Remove(d.clone());
     let last: Vec<Change> = last.into_iter().map(remove).collect();
     let mut changes: Vec<Change> = first.into_iter().map(remove).collect();
-    let before = before.into_iter().map(|d| (d.subject.clone(), d));
+    let before = before.into_iter().map(|d| (key(&d.subject), d));
     let mut before: BTreeMap<Subject, Definition> = before.collect();
     for to in after {
-        match before.remove(&to.subject) {
+        match before.remove(&key(&to.subject)) {
             None => changes.push(Change::Add(to)),
             Some(from) if from != to => changes.push(Change::Alter { from, to }),
             Some(_) => {}
@@ -62,6 +63,17 @@ pub fn plan(
     }
     changes.extend(last);
     changes
+}
+
+/// The same for both forms of a queue's name.
+fn key(subject: &Subject) -> Subject {
+    let mut key = subject.clone();
+    if let Subject::Object { kind, name } = &mut key
+        && kind.is_queue()
+    {
+        *name = QueueName::mq_form(name).into_owned();
+    }
+    key
 }
 
 /// A remark about a line of a script, counted from 1.
@@ -107,7 +119,7 @@ pub fn propose(before: &Rehearsal, script: &[ScriptCommand], prune: bool) -> Pro
                 proposal.left_out.push(at(command.line, command.summary()));
             }
             Ok(statement) => {
-                named.extend(Subject::of(statement));
+                named.extend(Subject::of(statement).iter().map(key));
                 if let Err(answer) = statement.check_against(after.queue_manager()) {
                     proposal
                         .wrong
@@ -119,7 +131,7 @@ pub fn propose(before: &Rehearsal, script: &[ScriptCommand], prune: bool) -> Pro
             }
         }
     }
-    let keep = |subject: &Subject| !prune || named.contains(subject) || subject.is_system();
+    let keep = |subject: &Subject| !prune || named.contains(&key(subject)) || subject.is_system();
     proposal.changes = plan(before.queue_manager(), after.queue_manager(), keep);
     proposal
 }

@@ -102,7 +102,7 @@ fn target<'a>(
 /// Why the queue that a policy names cannot be used.
 fn obstacle(qmgr: &QueueManager, name: &str, usage: Usage) -> Option<&'static str> {
     let Ok(name) = QueueName::new(name) else {
-        return Some("is longer than 48 characters");
+        return Some("is longer than 255 characters");
     };
     let is_dead_letter_queue = qmgr.attributes.dead_letter_queue_name.as_ref() == Some(&name);
     let suits = matches!(qmgr.queues.get(&name)?, Queue::Local(local) if local.usage == usage || is_dead_letter_queue);
@@ -143,16 +143,21 @@ pub fn dead_letter_problem(qmgr: &QueueManager, kind: ObjectKind, name: &str) ->
 fn rule_problem(qmgr: &QueueManager, rule: &DeadLetterRule) -> Option<String> {
     let c = &rule.conditions;
     let names = [
-        &c.origin_queue,
-        &c.origin_queue_manager,
-        &c.reply_queue,
-        &c.reply_queue_manager,
+        (&c.origin_queue, "-:"),
+        (&c.origin_queue_manager, ""),
+        (&c.reply_queue, "-:"),
+        (&c.reply_queue_manager, ""),
     ];
     let is_valid = |c: char| c.is_ascii_alphanumeric() || "./_%;*?".contains(c);
-    if let Some(pattern) = names
+    if let Some((pattern, _)) = names
         .into_iter()
-        .flatten()
-        .find(|pattern| !pattern.trim_end().chars().all(is_valid))
+        .filter_map(|(pattern, further)| Some((pattern.as_ref()?, further)))
+        .find(|(pattern, further)| {
+            !pattern
+                .trim_end()
+                .chars()
+                .all(|c| is_valid(c) || further.contains(c))
+        })
     {
         return Some(format!(
             "no name can match {pattern}, so later rules handle its dead letters; the wildcards of rules are * and ?"

@@ -153,8 +153,6 @@ impl Rehearsal {
             queue_manager.channel_rules.clear();
             queue_manager.kept.clear();
         });
-        // What is there may be older than a rule that refuses it now.
-        exported.definitions.command_version = Command::VERSION_AT_FIRST;
         let mut attributes = None;
         for command in read_script(&lines.join("\n")) {
             let statement = command.statement.map_err(|u| u.why)?;
@@ -163,16 +161,28 @@ impl Rehearsal {
                     attributes = Some(action.clone());
                 }
                 exported
-                    .apply(action)
+                    .restore(action)
                     .map_err(|error| format!("{}: {error}", command.text))?;
             }
         }
         // The first authority record may have changed one of them.
         if let Some(action) = attributes {
-            exported.apply(action).map_err(|error| error.to_string())?;
+            exported
+                .restore(action)
+                .map_err(|error| error.to_string())?;
         }
         exported.definitions.command_version = Command::VERSION;
         Ok(exported)
+    }
+
+    /// Applies a command of an export. What is there may be older than a rule that refuses it now.
+    fn restore(&mut self, action: Action) -> Result<Applied, CommandError> {
+        self.definitions.command_version = if action.has_full_names() {
+            Command::VERSION_OF_FULL_NAMES
+        } else {
+            Command::VERSION_AT_FIRST
+        };
+        self.apply(action)
     }
 
     fn change(&mut self, change: impl FnOnce(&mut QueueManager)) {

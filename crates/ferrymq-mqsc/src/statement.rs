@@ -463,7 +463,7 @@ impl Pattern {
     #[must_use]
     pub fn matches(&self, text: &str) -> bool {
         match self {
-            Self::Exact(name) => text == name,
+            Self::Exact(name) => QueueName::are_same(text, name),
             Self::Prefix(prefix) => text.starts_with(prefix.as_str()),
         }
     }

@@ -145,7 +145,7 @@ impl AttributeForm {
                 AttributeValue::thousandths(max).as_str().unwrap_or_default()
             ),
             Self::NamePart => {
-                "a queue name prefix or suffix (at most 47 characters of A-Z a-z 0-9 . / _ %) or blank"
+                "a queue name prefix or suffix (at most 47 characters of A-Z a-z 0-9 . / _ % - :) or blank"
                     .to_owned()
             }
             Self::Text { max: 0 } => "blank".to_owned(),
@@ -160,7 +160,7 @@ impl AttributeForm {
             Self::Secret => format!("text of at most {SECRET_LENGTH_MAX} characters"),
             Self::Flag => "the keyword without a value".to_owned(),
             Self::QueueName => {
-                "the name of a queue (at most 48 characters of A-Z a-z 0-9 . / _ %) or blank"
+                "the name of a queue (at most 255 characters of A-Z a-z 0-9 . / _ % - :) or blank"
                     .to_owned()
             }
             Self::QueueManagerName => {

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_types::{AttributeValue, Glob};
+use ferrymq_types::{AttributeValue, Glob, QueueName};
 
 use crate::attribute::{AttributeError, AttributeProblem, Attributes};
 use crate::table::{Words, stored, words};
@@ -293,13 +293,15 @@ pub struct AuthorityProfile {
 }
 
 impl AuthorityProfile {
-    /// Checks `profile`: at most 48 characters of a name and the wildcards `?` (one character), `*` (within what dots separate) and `**`
+    /// Checks `profile`: at most 48 characters of a name (255 for queues) and the wildcards `?` (one character), `*` (within what dots separate) and `**`
     /// (any number of such parts), or `@class`, for the right to define such objects. There is one profile of the queue manager.
     #[must_use]
     pub fn new(object: AuthorityObject, profile: &str) -> Option<Self> {
         let profile = profile.trim_end_matches(' ');
         let named = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '/' | '_' | '%');
-        let good = |c: char| named(c) || matches!(c, '?' | '*');
+        let is_queue = object == AuthorityObject::Queue;
+        let good =
+            |c: char| named(c) || (is_queue && QueueName::allows(c)) || matches!(c, '?' | '*');
         let profile = if object == AuthorityObject::QueueManager {
             QUEUE_MANAGER_PROFILE
         } else if profile.eq_ignore_ascii_case("@class") {
@@ -307,7 +309,12 @@ impl AuthorityProfile {
         } else {
             profile
         };
-        let fits = !profile.is_empty() && profile.len() <= AUTHORITY_PROFILE_LENGTH_MAX;
+        let length_max = if is_queue {
+            QueueName::FULL_LENGTH_MAX
+        } else {
+            AUTHORITY_PROFILE_LENGTH_MAX
+        };
+        let fits = !profile.is_empty() && profile.len() <= length_max;
         (fits && (profile == "@class" || profile.chars().all(good))).then(|| Self {
             object,
             profile: profile.to_owned(),

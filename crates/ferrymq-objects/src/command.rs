@@ -53,8 +53,17 @@ impl Command {
     /// bodies among saved messages.
     pub const VERSION_OF_STORE_REVISION_1: u32 = 13;
 
+    /// The first version with `ORDERKEY` and `ORDERACT`.
+    pub const VERSION_OF_ORDER_KEYS: u32 = 13;
+
     /// The first version in which the default objects of message channels have `BATCHWND(32)`.
     pub(crate) const VERSION_OF_WIDE_WINDOWS: u32 = 13;
+
+    /// New queue managers have `MAXHANDS(4096)`.
+    pub(crate) const VERSION_OF_MANY_HANDLES: u32 = 13;
+
+    /// The first version that stores queue names and patterns that IBM MQ would refuse.
+    pub const VERSION_OF_FULL_NAMES: u32 = 13;
 
     /// The first version with uniform clusters, and with queue managers that are moved and deleted by commands.
     pub const VERSION_OF_UNIFORM_CLUSTERS: u32 = 12;
@@ -125,6 +134,7 @@ impl Command {
         author: Option<Author>,
         action: Action,
     ) -> Self {
+        let action = action.with_stored_names();
         let of_author = author.as_ref().map_or(1, |_| Self::VERSION_OF_AUTHORS);
         Self {
             version: action.version().max(of_author),
@@ -236,7 +246,7 @@ impl Action {
             DeleteKind::Kind(kind) => kind.since(),
             DeleteKind::Channel => 1,
         };
-        match self {
+        let version = match self {
             // It says which system objects there are.
             Self::CreateQueueManager { .. } => Command::VERSION_OF_CLUSTERS,
             Self::ChangeAuthorities { .. } => Command::VERSION_OF_AUTHORITIES,
@@ -259,6 +269,11 @@ impl Action {
             }
             Self::Delete { kind, .. } => of_deleted(kind),
             Self::DeleteAlone { kind, .. } => of_deleted(kind).max(Command::VERSION_OF_KEPT),
+        };
+        if self.has_full_names() {
+            version.max(Command::VERSION_OF_FULL_NAMES)
+        } else {
+            version
         }
     }
 

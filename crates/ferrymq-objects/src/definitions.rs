@@ -13,10 +13,10 @@ use crate::kept::kept_name;
 use crate::object::{Object, channel_name, object_name, pattern, process_name, queue_name};
 use crate::table::Tabled;
 use crate::{
-    Action, Applied, AuthorityChange, AuthorityChecks, AuthorityObject, AuthorityProfile, Channel,
-    ChannelRule, Command, CommandError, DeadLetterRule, Entity, KeptObject, LocalQueue,
-    ObjectClass, ObjectKind, Process, Queue, QueueManager, QueueManagerAttributes, RETAINED_QUEUE,
-    RedeliveryPolicy, Remembered, RuleChange,
+    Action, Applied, AuthorityChange, AuthorityChecks, AuthorityProfile, Channel, ChannelRule,
+    Command, CommandError, DeadLetterRule, Entity, KeptObject, LocalQueue, ObjectClass, ObjectKind,
+    Process, Queue, QueueManager, QueueManagerAttributes, RETAINED_QUEUE, RedeliveryPolicy,
+    Remembered, RuleChange,
 };
 
 /// How many answers are remembered for repeated requests.
@@ -78,6 +78,12 @@ impl Definitions {
         let outcome = if command.version > self.command_version {
             let version = command.version;
             Err(CommandError::NotYet { version })
+        } else if self.command_version < Command::VERSION_OF_FULL_NAMES
+            && command.action.has_full_names()
+        {
+            // An older release proposed it, and refuses it for that name.
+            let version = Command::VERSION_OF_FULL_NAMES;
+            Err(CommandError::NotYet { version })
         } else if self.concerns_uniform_cluster(command) {
             self.perform_in_uniform_cluster(index, command)
         } else {
@@ -123,6 +129,14 @@ impl Definitions {
             // A new cluster creates its queue managers before it enables a version. An upgraded one keeps its default objects.
             if before == Command::VERSION_AT_FIRST && version >= Command::VERSION_OF_WIDE_WINDOWS {
                 all.extend(widen_default_windows(queue_manager));
+            }
+            let attributes = &mut queue_manager.attributes;
+            if before == Command::VERSION_AT_FIRST
+                && version >= Command::VERSION_OF_MANY_HANDLES
+                && attributes.altered == attributes.created
+            {
+                attributes.max_handles = QueueManagerAttributes::MANY_HANDLES;
+                all.push(Applied::QueueManagerAltered);
             }
             all.extend(add_new::<Channel>(queue_manager, &old, &new));
             all.extend(add_new::<Process>(queue_manager, &old, &new));
@@ -290,16 +304,15 @@ impl Definitions {
                 Ok(applied)
             }
             Action::Delete { kind, name } => {
-                let applied = delete_object(*kind, name, queue_manager)?;
-                let object = AuthorityObject::of_class(kind.class());
-                let profile = object.and_then(|o| AuthorityProfile::new(o, name));
-                if let Some(profile) = profile.filter(|p| queue_manager.authorities.contains_key(p))
-                {
+                let applied = delete_object(*kind, name, queue_manager, self.command_version)?;
+                for profile in applied.deleted_profiles() {
                     Arc::make_mut(queue_manager).authorities.remove(&profile);
                 }
                 Ok(applied)
             }
-            Action::DeleteAlone { kind, name } => delete_object(*kind, name, queue_manager),
+            Action::DeleteAlone { kind, name } => {
+                delete_object(*kind, name, queue_manager, self.command_version)
+            }
         }
     }
 
@@ -323,7 +336,10 @@ impl Definitions {
         } else {
             version
         };
-        let attributes = QueueManagerAttributes::with_defaults(name.clone(), id, now);
+        let mut attributes = QueueManagerAttributes::with_defaults(name.clone(), id, now);
+        if self.command_version >= Command::VERSION_OF_MANY_HANDLES {
+            attributes.max_handles = QueueManagerAttributes::MANY_HANDLES;
+        }
         let created = QueueManager::create(attributes, node, &mut self.next_object_id, version);
         self.queue_managers.insert(name.clone(), Arc::new(created));
         Ok(Applied::QueueManagerCreated { id })
@@ -395,16 +411,25 @@ fn delete_object(
     kind: DeleteKind,
     name: &str,
     queue_manager: &mut Arc<QueueManager>,
+    version: u32,
 ) -> Result<Applied, CommandError> {
     match kind.class() {
-        ObjectClass::Queue => delete::<Queue>(kind, &queue_name(name)?, queue_manager),
-        ObjectClass::Channel => delete::<Channel>(kind, &channel_name(name)?, queue_manager),
-        ObjectClass::Process => delete::<Process>(kind, &process_name(name)?, queue_manager),
-        ObjectClass::Redelivery => delete::<RedeliveryPolicy>(kind, &pattern(name)?, queue_manager),
-        ObjectClass::DeadLetterRule => {
-            delete::<DeadLetterRule>(kind, &object_name(name)?, queue_manager)
+        ObjectClass::Queue => delete::<Queue>(kind, &queue_name(name)?, queue_manager, version),
+        ObjectClass::Channel => {
+            delete::<Channel>(kind, &channel_name(name)?, queue_manager, version)
         }
-        ObjectClass::Kept(of) => delete::<KeptObject>(kind, &kept_name(of, name)?, queue_manager),
+        ObjectClass::Process => {
+            delete::<Process>(kind, &process_name(name)?, queue_manager, version)
+        }
+        ObjectClass::Redelivery => {
+            delete::<RedeliveryPolicy>(kind, &pattern(name)?, queue_manager, version)
+        }
+        ObjectClass::DeadLetterRule => {
+            delete::<DeadLetterRule>(kind, &object_name(name)?, queue_manager, version)
+        }
+        ObjectClass::Kept(of) => {
+            delete::<KeptObject>(kind, &kept_name(of, name)?, queue_manager, version)
+        }
     }
 }
 
@@ -511,6 +536,9 @@ impl Define<'_> {
         let (id, created) =
             existing.map_or((*next_id, None), |found| (found.id(), found.created()));
         let replaced = existing.is_some();
+        let name = &existing
+            .map_or(name, |found| found.name_after(name))
+            .clone();
 
         let mut object = self.source::<T>(queue_manager, name)?;
         object.set_identity(id, name.clone());
@@ -518,7 +546,7 @@ impl Define<'_> {
         object.set_all(self.attributes)?;
         object.check(queue_manager, self.version)?;
         if !replaced && self.version >= Command::VERSION_OF_CHECKS {
-            object.check_new(queue_manager)?;
+            object.check_new(queue_manager, self.version)?;
         }
 
         T::objects_mut(Arc::make_mut(queue_manager)).insert(name.clone(), object);
@@ -617,7 +645,9 @@ impl Alter<'_> {
                 found: found.kind_of(),
             });
         }
+        let name = &found.name_after(name).clone();
         let mut altered = found.clone();
+        altered.set_identity(found.id(), name.clone());
         altered.set_all(self.attributes)?;
         altered.set_times(found.created(), self.now);
         altered.check(queue_manager, self.version)?;
@@ -635,14 +665,15 @@ fn delete<T: Object>(
     kind: DeleteKind,
     name: &T::Name,
     queue_manager: &mut Arc<QueueManager>,
+    version: u32,
 ) -> Result<Applied, CommandError> {
     let found = find::<T>(queue_manager, kind.class(), name)?;
     let (id, object, found) = (found.id(), found, found.kind_of());
-    let text = name.as_ref().to_owned();
+    let text = object.name_after(name).as_ref().to_owned();
     if !kind.matches(found) {
         return Err(CommandError::WrongType { name: text, found });
     }
-    object.check_deletion(queue_manager)?;
+    object.check_deletion(queue_manager, version)?;
     T::objects_mut(Arc::make_mut(queue_manager)).remove(name);
     Ok(Applied::Deleted {
         kind: found,

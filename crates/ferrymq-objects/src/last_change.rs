@@ -5,7 +5,7 @@
 
 use core::fmt;
 
-use ferrymq_types::Timestamp;
+use ferrymq_types::{QueueName, Timestamp};
 
 use crate::{
     Action, Applied, Author, AuthorityChange, AuthorityObject, AuthorityProfile, Command,
@@ -25,6 +25,35 @@ pub enum DefinitionKey {
     Authorities(AuthorityProfile),
 }
 
+impl DefinitionKey {
+    /// The key of an object. That of a queue has its MQ name, whichever form `name` has.
+    #[must_use]
+    pub fn object(class: ObjectClass, name: &str) -> Self {
+        if class == ObjectClass::Queue {
+            Self::Object(class, QueueName::mq_form(name).into_owned())
+        } else {
+            Self::Object(class, name.to_owned())
+        }
+    }
+}
+
+impl Applied {
+    /// The authority profiles that name only the object that was deleted.
+    #[must_use]
+    pub fn deleted_profiles(&self) -> Vec<AuthorityProfile> {
+        let Self::Deleted { kind, name, .. } = self else {
+            return Vec::new();
+        };
+        let mut names = vec![name.into(), QueueName::mq_form(name)];
+        names.dedup();
+        let object = AuthorityObject::of_class(kind.class());
+        names
+            .iter()
+            .filter_map(|name| AuthorityProfile::new(object?, name))
+            .collect()
+    }
+}
+
 impl fmt::Display for DefinitionKey {
     /// As a command names it: `QUEUE(ORDERS)`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -39,7 +68,10 @@ impl fmt::Display for DefinitionKey {
                     ObjectClass::DeadLetterRule => "DLQRULE",
                     ObjectClass::Kept(kind) => ObjectKind::Kept(*kind).noun(),
                 };
-                write!(f, "{noun}({name})")
+                match QueueName::new(name) {
+                    Ok(queue) if *class == ObjectClass::Queue => write!(f, "{noun}({queue})"),
+                    Ok(_) | Err(_) => write!(f, "{noun}({name})"),
+                }
             }
             Self::ChannelRules(profile) => write!(f, "CHLAUTH({profile})"),
             Self::Authorities(profile) => write!(
@@ -70,13 +102,13 @@ impl Action {
         Some(match self {
             Self::CreateQueueManager { .. } | Self::HostQueueManager { .. } => return None,
             Self::Define { kind, name, .. } | Self::Alter { kind, name, .. } => {
-                DefinitionKey::Object(kind.class(), name.clone())
+                DefinitionKey::object(kind.class(), name)
             }
             Self::AlterQueueManager { .. } => DefinitionKey::QueueManager,
             Self::SetChannelRule { profile, .. } => DefinitionKey::ChannelRules(profile.clone()),
             Self::ChangeAuthorities { profile, .. } => DefinitionKey::Authorities(profile.clone()),
             Self::Delete { kind, name } | Self::DeleteAlone { kind, name } => {
-                DefinitionKey::Object(kind.class(), name.clone())
+                DefinitionKey::object(kind.class(), name)
             }
         })
     }
@@ -129,15 +161,15 @@ impl QueueManager {
             Applied::Created { kind, name, .. }
             | Applied::Replaced { kind, name, .. }
             | Applied::Altered { kind, name, .. } => {
-                (DefinitionKey::Object(kind.class(), name.clone()), true)
+                (DefinitionKey::object(kind.class(), name), true)
             }
             Applied::Deleted { kind, name, .. } => {
-                let of = AuthorityObject::of_class(kind.class());
-                let profile = of.and_then(|of| AuthorityProfile::new(of, name));
-                if let Some(profile) = profile.filter(|p| !self.authorities.contains_key(p)) {
-                    self.changes.remove(&DefinitionKey::Authorities(profile));
+                for profile in applied.deleted_profiles() {
+                    if !self.authorities.contains_key(&profile) {
+                        self.changes.remove(&DefinitionKey::Authorities(profile));
+                    }
                 }
-                (DefinitionKey::Object(kind.class(), name.clone()), false)
+                (DefinitionKey::object(kind.class(), name), false)
             }
             Applied::ChannelRulesSet { profile } => {
                 let is_there = self.channel_rules.contains_key(profile);

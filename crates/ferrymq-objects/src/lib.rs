@@ -28,6 +28,7 @@ mod placeholders;
 mod process;
 mod queue;
 mod queue_manager;
+mod queue_names;
 mod redelivery;
 mod replicas;
 mod resolve;

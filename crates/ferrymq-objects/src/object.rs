@@ -72,6 +72,16 @@ pub(crate) trait Object: Tabled + Clone {
     /// An object with the name and kind that a snapshot gives, and default attributes.
     fn blank(attributes: &Attributes) -> Result<Self, AttributeError>;
 
+    /// How a snapshot gives a name.
+    fn stored_name(name: &Self::Name) -> &str {
+        name.as_ref()
+    }
+
+    /// Its name after a command that calls it `given`.
+    fn name_after<'a>(&'a self, given: &'a Self::Name) -> &'a Self::Name {
+        given
+    }
+
     /// How a snapshot gives its kind, if the class has several.
     fn stored_kind(&self) -> Option<(&'static str, AttributeValue)> {
         None
@@ -97,12 +107,12 @@ pub(crate) trait Object: Tabled + Clone {
     }
 
     /// Whether it can come to the others, where it is new.
-    fn check_new(&self, _: &QueueManager) -> Result<(), CommandError> {
+    fn check_new(&self, _: &QueueManager, _version: u32) -> Result<(), CommandError> {
         Ok(())
     }
 
     /// Whether the others can do without it.
-    fn check_deletion(&self, _: &QueueManager) -> Result<(), CommandError> {
+    fn check_deletion(&self, _: &QueueManager, _version: u32) -> Result<(), CommandError> {
         Ok(())
     }
 
@@ -184,6 +194,15 @@ impl Object for Queue {
         queue_name(text)
     }
 
+    fn stored_name(name: &QueueName) -> &str {
+        name.stored_name()
+    }
+
+    fn name_after<'a>(&'a self, given: &'a QueueName) -> &'a QueueName {
+        let own = &self.base().name;
+        if own.has_two_forms() { own } else { given }
+    }
+
     fn built_in(kind: ObjectKind, name: QueueName) -> Option<Self> {
         Self::with_defaults(kind, name)
     }
@@ -212,9 +231,9 @@ impl Object for Queue {
         Ok(())
     }
 
-    fn check_new(&self, queue_manager: &QueueManager) -> Result<(), CommandError> {
+    fn check_new(&self, queue_manager: &QueueManager, version: u32) -> Result<(), CommandError> {
         match self {
-            Self::Local(queue) => check_new_queue(queue_manager, queue),
+            Self::Local(queue) => check_new_queue(queue_manager, queue, version),
             Self::Remote(_) | Self::Alias(_) | Self::Model(_) => Ok(()),
         }
     }
@@ -299,13 +318,17 @@ impl Object for RedeliveryPolicy {
     }
 
     /// Whether it can be meant, and so can every other with it: it may be what they inherit from.
-    fn check(&self, queue_manager: &QueueManager, _: u32) -> Result<(), CommandError> {
-        check_change(queue_manager, &self.pattern, Some(self))
+    fn check(&self, queue_manager: &QueueManager, version: u32) -> Result<(), CommandError> {
+        check_change(queue_manager, &self.pattern, Some(self), version)
     }
 
     /// Whether the others can be meant without it.
-    fn check_deletion(&self, queue_manager: &QueueManager) -> Result<(), CommandError> {
-        check_change(queue_manager, &self.pattern, None)
+    fn check_deletion(
+        &self,
+        queue_manager: &QueueManager,
+        version: u32,
+    ) -> Result<(), CommandError> {
+        check_change(queue_manager, &self.pattern, None, version)
     }
 }
 

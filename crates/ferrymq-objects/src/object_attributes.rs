@@ -12,7 +12,7 @@ use crate::{
 fn to_attributes<T: Object>(object: &T) -> Attributes {
     let (id, name, altered) = object.identity();
     let identity = [
-        (T::NAME_KEY, AttributeValue::text(name.as_ref())),
+        (T::NAME_KEY, AttributeValue::text(T::stored_name(name))),
         (stored::ID, AttributeValue::Number(id.get())),
         (stored::ALTERED, stored::millis(altered)),
     ];

@@ -169,8 +169,7 @@ impl QueueManager {
             return Ok(target);
         }
         let found = self
-            .queues
-            .get(queue)
+            .queue_named(queue)
             .ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
         match found {
             Queue::Local(_) | Queue::Remote(_) => self.resolve_base(found, path),
@@ -281,7 +280,7 @@ impl QueueManager {
         alias
             .target
             .as_ref()
-            .and_then(|t| self.queues.get(t))
+            .and_then(|t| self.queue_named(t))
             .ok_or(ReasonCode::UNKNOWN_ALIAS_BASE_Q)
     }
 
@@ -389,8 +388,7 @@ impl QueueManager {
         queue: &QueueName,
     ) -> Result<(&LocalQueue, Option<&AliasQueue>), ReasonCode> {
         let found = self
-            .queues
-            .get(queue)
+            .queue_named(queue)
             .ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
         match found {
             Queue::Local(local) => Ok((local, None)),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ferrymq_types::{
     AccountingToken, ApplicationType, CorrelationId, FailureRecord, MessageDescriptor, MessageId,
-    MessageType, Persistence, Priority, ReasonCode, ReportOptions, Timestamp,
+    MessageType, Persistence, Priority, QueueName, ReasonCode, ReportOptions, Timestamp,
 };
 
 use crate::{properties_from_wire, properties_to_wire, v1};
@@ -93,6 +93,17 @@ fn name(value: String, length_max: usize) -> Result<String, ReasonCode> {
     Ok(value)
 }
 
+/// A reply queue, in a form that fits the descriptor's field.
+fn reply_queue(value: String) -> Result<String, ReasonCode> {
+    // Only a long or an adapted name changes.
+    if (value.len() > QueueName::LENGTH_MAX || value.contains('_'))
+        && let Ok(queue) = QueueName::new(&value)
+    {
+        return name(queue.short_name().to_owned(), QueueName::LENGTH_MAX);
+    }
+    name(value, QueueName::LENGTH_MAX)
+}
+
 /// Reads a descriptor from the wire; of its context what is the caller's.
 ///
 /// # Errors
@@ -137,7 +148,7 @@ pub fn put_descriptor(
             CorrelationId::from_slice,
         )?
         .unwrap_or_default(),
-        reply_to_queue: name(d.reply_to_queue, 48)?,
+        reply_to_queue: reply_queue(d.reply_to_queue)?,
         reply_to_queue_manager: name(d.reply_to_queue_manager, 48)?,
         group_id: id(
             &d.group_id,

@@ -30,7 +30,7 @@ pub(crate) fn failure_to_stored(record: &FailureRecord) -> pb::FailureRecord {
             cause: death.cause.clone(),
             cause_hash: death.cause_hash,
             queue_manager: death.queue_manager.to_string(),
-            queue: death.queue.to_string(),
+            queue: death.queue.stored_name().to_owned(),
             sequence: death.sequence.get(),
             failed: death.failed,
             last_consumer: death.last_consumer.clone(),
@@ -41,7 +41,7 @@ pub(crate) fn failure_to_stored(record: &FailureRecord) -> pb::FailureRecord {
             .deaths
             .iter()
             .map(|past| pb::PastDeaths {
-                queue: past.queue.to_string(),
+                queue: past.queue.stored_name().to_owned(),
                 reason: past.reason.get(),
                 count: past.count,
                 first: past.first.as_millis(),
@@ -71,7 +71,7 @@ pub(crate) fn failure_to_stored(record: &FailureRecord) -> pb::FailureRecord {
             })
         }),
         removed: record.removed.as_ref().map(|removed| pb::Removal {
-            from: removed.from.to_string(),
+            from: removed.from.stored_name().to_owned(),
             until: removed.until.as_millis(),
             by: removed.by.clone(),
         }),
@@ -81,7 +81,7 @@ pub(crate) fn failure_to_stored(record: &FailureRecord) -> pb::FailureRecord {
 fn sent_to_stored(sent: &Sent) -> Box<pb::Sent> {
     Box::new(pb::Sent {
         job: sent.job,
-        from: sent.from.to_string(),
+        from: sent.from.stored_name().to_owned(),
         expires_at: sent.expires_at.map(Timestamp::as_millis),
         before: Some(Box::new(failure_to_stored(&sent.before))),
     })

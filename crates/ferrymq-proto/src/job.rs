@@ -51,15 +51,18 @@ impl From<&JobRow> for pb::JobRow {
             state: stored(&STATES, &row.state).into(),
             created: row.created.as_millis(),
             order: Some(pb::JobOrder {
-                from: order.from.to_string(),
+                from: order.from.stored_name().to_owned(),
                 to: order
                     .to
                     .as_ref()
-                    .map(ToString::to_string)
+                    .map(|name| name.stored_name().to_owned())
                     .unwrap_or_default(),
                 message_id: filter.message_id.map(|id| bytes(id.as_bytes())),
                 correlation_id: filter.correlation_id.map(|id| bytes(id.as_bytes())),
-                origin: filter.origin.as_ref().map(ToString::to_string),
+                origin: filter
+                    .origin
+                    .as_ref()
+                    .map(|name| name.stored_name().to_owned()),
                 reason: filter.reason.map(ReasonCode::get),
                 cause_hash: filter.cause_hash,
                 since: filter.since.map(Timestamp::as_millis),

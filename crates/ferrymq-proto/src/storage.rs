@@ -515,7 +515,7 @@ pub fn attribute_from_stored(
 impl From<&QueueRow> for pb::QueueRow {
     fn from(row: &QueueRow) -> Self {
         Self {
-            name: row.name.as_str().to_owned(),
+            name: row.name.stored_name().to_owned(),
             closed: row.closed,
             trigger_used_ms: row.trigger_used.map(Timestamp::as_millis),
             faulted_ms: row.faulted.map(Timestamp::as_millis),
@@ -733,7 +733,7 @@ impl From<&AccountEntry> for pb::AccountRow {
         Self {
             number: row.number,
             message_id: bytes_of(row.message_id.as_bytes()),
-            from: row.from.as_str().to_owned(),
+            from: row.from.stored_name().to_owned(),
             to: row.to.clone(),
             reason: reason.into(),
             reason_code: row.reason.code().unwrap_or(ReasonCode::NONE).get(),

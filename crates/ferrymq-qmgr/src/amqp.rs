@@ -12,9 +12,12 @@
 mod admission;
 mod bridge;
 mod client_ids;
+mod compatibility;
 mod driver;
 mod failover;
 mod names;
+mod request_ids;
+mod vendor_addresses;
 mod wire;
 
 use std::sync::{Arc, Mutex, PoisonError};
@@ -35,11 +38,11 @@ use crate::text::shorten;
 use admission::{Admission, Gate};
 use bridge::Bridge;
 use client_ids::ClientIds;
+use compatibility::Compatibility;
 use driver::Driver;
 use wire::Wire;
 
-/// Bytes of a message beside its data: the other sections, and a margin, so that a message that is a little too long is rejected
-/// and its link goes on.
+/// Bytes of a message beside its data: the other sections, and a margin.
 const ENVELOPE_BYTES: u32 = 1024 * 1024;
 
 /// Faults are logged one by one up to so many in a [`LOG_PERIOD`], then counted.
@@ -51,6 +54,7 @@ struct Server {
     host: Arc<Host>,
     gate: Gate,
     client_ids: Arc<ClientIds>,
+    compatibility: Arc<Compatibility>,
     limits: Limits,
     /// When the period began, and its faults so far.
     faults: Mutex<(Instant, u32)>,
@@ -72,6 +76,7 @@ pub(crate) fn start(
         host,
         gate: Gate::new(security.clone(), replication.clone()),
         client_ids: Arc::default(),
+        compatibility: Arc::default(),
         limits,
         faults: Mutex::new((Instant::now(), 0)),
     });
@@ -140,7 +145,13 @@ impl Server {
         let container_id = caller.queue_manager_name().to_string();
         wire.connection().set_idle_timeout(settings.idle_timeout);
         let longest = u32::try_from(self.host.config().storage.max_message.0).unwrap_or(u32::MAX);
-        let bridge = Bridge::new(settings, request, longest.saturating_add(ENVELOPE_BYTES));
+        let compatibility = self.compatibility.clone();
+        let bridge = Bridge::new(
+            settings,
+            compatibility,
+            request,
+            longest.saturating_add(ENVELOPE_BYTES),
+        );
         let options = SessionOptions {
             strict_commit: true,
             parks_puts: true,

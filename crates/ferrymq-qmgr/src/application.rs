@@ -8,12 +8,14 @@ mod answer;
 mod call;
 mod caller;
 mod message_token;
+mod ownership;
 mod put;
 mod read;
 mod session;
 mod single_get;
 mod subscriptions;
 mod unit_ids;
+mod user_id;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -26,7 +28,7 @@ use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
 use crate::engine_thread::handle::QueueManagerHandle;
 use crate::replication::Replication;
 use crate::security::{self, Arrival, Client, Security};
-pub(crate) use answer::{Answer, Found, Shown};
+pub(crate) use answer::{Answer, Found, Shown, pauses_readers};
 pub(crate) use call::{Call, ConsumeCall, OpenCall, PutCall, ReadCall, SettleCall, Wait};
 pub(crate) use caller::{Caller, Outcome, object_name};
 pub(crate) use read::Browser;
@@ -119,6 +121,7 @@ impl Applications {
             connection,
             client,
             unit_ids,
+            ownership: ownership::Ownership::new(),
             option_names: self.option_names,
             _counted: counted,
             queue_managers: self.replication.queue_managers().clone(),
@@ -154,7 +157,7 @@ pub(crate) fn selector(text: &str) -> Result<Option<Arc<Selector>>, Failure> {
     if text.is_empty() {
         return Ok(None);
     }
-    match Selector::parse(text) {
+    match Selector::parse_for_consumer(text) {
         Ok(selector) => Ok(Some(Arc::new(selector))),
         Err(error) => Err(Failure {
             reason: error.reason(),

@@ -109,6 +109,10 @@ impl Asker {
         }
     }
 
+    pub(crate) fn has_role(&self) -> bool {
+        !self.access.roles().is_empty()
+    }
+
     /// Whether it needs neither roles nor records.
     fn is_unrestricted(&self, objects: &QueueManager) -> bool {
         self.user.administrator || !(self.access.needs_grants() || records_decide(objects))
@@ -382,6 +386,8 @@ impl Asker {
         if self.is_unrestricted(&objects) {
             return Ok(());
         }
+        let complete = |(kind, name): &ObjectName| (*kind, handle.long_names().complete(name));
+        let names: &[ObjectName] = &Vec::from_iter(names.iter().map(complete));
         let by_role = |authority| {
             names
                 .first()

@@ -251,7 +251,10 @@ impl Executor<'_> {
                 let found = ferrymq_mqsc::display_authorities(&query, &self.objects());
                 Answer::authorities(&query, found)
             }
-            Statement::DisplayRights(query) => rights::rights(&self.objects(), &query),
+            Statement::DisplayRights(mut query) => {
+                query.name = self.local.handle.long_names().complete(&query.name);
+                rights::rights(&self.objects(), &query)
+            }
             Statement::StartListener { name } => self.start_listener(&name),
             Statement::StopListener { name } => self.stop_listener(&name),
             Statement::StartChannel { name, .. } => {

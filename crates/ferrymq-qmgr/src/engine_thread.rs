@@ -14,6 +14,7 @@ mod group_commit;
 pub(crate) mod handle;
 mod large_reads;
 mod local_commit;
+mod long_names;
 mod note;
 mod pipeline;
 mod polling;
@@ -153,7 +154,9 @@ pub(crate) fn start(
         runtime,
         jobs: jobs.downgrade(),
     };
+    handle.long_names().update(&parts.engine);
     let mut thread = EngineThread {
+        long_names: handle.long_names().clone(),
         memory: EngineMemory::new(parts.room.clone(), &parts.engine),
         large_reads: LargeReads::new(parts.room.memory().clone()),
         polling: Polling::new(background.runtime.clone()),
@@ -245,6 +248,7 @@ struct EngineThread {
     orders: std::sync::mpsc::Sender<Order>,
     puts_allowed: bool,
     reservations: Reservations,
+    long_names: long_names::LongNames,
     review_at: Instant,
     timer: Option<Pin<Box<Sleep>>>,
     put_delay: Arc<PutDelay>,
@@ -535,6 +539,8 @@ impl EngineThread {
             .step(self.parts.clock.now(), input, &mut effects);
         self.perform(&mut effects);
         self.effects = effects;
+        crate::events::log_unordered(&self.parts.name, &mut self.parts.engine);
+        crate::events::log_outcome_window(&self.parts.name, &mut self.parts.engine);
         self.memory
             .note_uncommitted(self.parts.engine.unit_of_work_bytes());
     }
@@ -686,6 +692,7 @@ impl EngineThread {
 
     /// Submits the write sets, and tells the engine and the readiness checks how much room is left.
     fn submit(&mut self, commit: &mut Commit) -> Result<(), String> {
+        self.long_names.update(&self.parts.engine);
         self.parts.condition.note_removals(&self.write_sets);
         commit.submit(&mut self.write_sets, &mut self.gate, &mut self.parts.engine)?;
         let room = commit.room(self.parts.engine.unit_of_work_bytes())?;
@@ -693,7 +700,8 @@ impl EngineThread {
         let puts_allowed = room.takes_puts;
         let changed = std::mem::replace(&mut self.puts_allowed, puts_allowed) != puts_allowed;
         let now = Instant::now();
-        self.reservations.update(room, now);
+        let unreserved = self.reservations.update(room, now);
+        self.parts.engine.set_retry_room(unreserved);
         if changed || self.review_at <= now {
             self.review_at = ferrymq_replica::next_beat(REVIEW_INTERVAL);
             crate::memory::trim_thread_if_asked();

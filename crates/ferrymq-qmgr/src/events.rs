@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ferrymq_engine::Event;
+use ferrymq_engine::{Engine, Event};
 use ferrymq_types::{AccountReason, ChannelName, QueueManagerName, QueueName};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -14,6 +14,25 @@ pub(crate) struct Triggered {
     pub(crate) queue: QueueName,
     /// `TRIGDATA`.
     pub(crate) channel: Option<ChannelName>,
+}
+
+/// Warns of the queues that deliver JMS groups to several consumers without `ORDERKEY`.
+pub(crate) fn log_unordered(name: &QueueManagerName, engine: &mut Engine) {
+    while let Some(queue) = engine.next_unordered_queue() {
+        warn!(
+            id = "FMQ9034W", qmgr = %name, queue = %queue,
+            "messages with JMSXGroupID go to several consumers in any order; set ORDERKEY('JMSXGroupID') on the queue"
+        );
+    }
+}
+
+pub(crate) fn log_outcome_window(name: &QueueManagerName, engine: &mut Engine) {
+    if let Some(window) = engine.take_shortened_outcome_window() {
+        info!(
+            id = "FMQ9035I", qmgr = %name, seconds = window.as_secs(),
+            "the busiest producer's oldest put ids and outcomes are dropped early; see the metric outcome_window_seconds"
+        );
+    }
 }
 
 /// Messages that left their queues are logged one by one up to so many in a [`LOG_PERIOD`], then counted: when thousands fail, one line each
@@ -187,7 +206,8 @@ pub(crate) async fn run(
             } => error!(
                 id = "FMQ9023E", qmgr = %name, queue = %queue, position = %sequence,
                 message_id = %message_id, failed = %failed, reason = %reason,
-                "no backout, dead-letter or expiry queue accepts a message; it is held on its \
+                "no backout, dead-letter or expiry queue accepts a message, or its queue has \
+                 ORDERACT(HOLD); it is held on its \
                  queue, hidden from gets, and the move is retried every minute; see `ferrymq \
                  dlq policy test`"
             ),

@@ -4,9 +4,9 @@ use core::fmt;
 
 use ferrymq_types::{PROPERTY_NAME_LENGTH_MAX, ReasonCode};
 
-use crate::SELECTOR_LENGTH_MAX;
 use crate::like::LIKE_PART_LENGTH_MAX;
 use crate::parse::NESTING_MAX;
+use crate::{CONSUMER_SELECTOR_LENGTH_MAX, SELECTOR_LENGTH_MAX};
 
 /// Why a text is not a selector, and where.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -20,7 +20,7 @@ pub struct SelectorError {
 /// What is wrong with the text of a selector.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SelectorErrorKind {
-    /// More than [`SELECTOR_LENGTH_MAX`] bytes.
+    /// More than [`SELECTOR_LENGTH_MAX`] or [`CONSUMER_SELECTOR_LENGTH_MAX`] bytes.
     TooLong,
     /// Something else was expected.
     Unexpected {
@@ -80,7 +80,10 @@ impl fmt::Display for SelectorError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "at character {}: ", self.position)?;
         match &self.kind {
-            SelectorErrorKind::TooLong => write!(f, "longer than {SELECTOR_LENGTH_MAX} bytes"),
+            SelectorErrorKind::TooLong => write!(
+                f,
+                "longer than {CONSUMER_SELECTOR_LENGTH_MAX} bytes, or {SELECTOR_LENGTH_MAX} bytes in a subscription, rule or job"
+            ),
             SelectorErrorKind::Unexpected {
                 found: Some(found),
                 expected,

@@ -3,7 +3,7 @@
 use core::cmp::Ordering;
 
 use crate::condition::{Arithmetic, Comparison, Condition, Operand, Sign};
-use crate::ids::{is_id, same_id};
+use crate::ids::{id_and_literal, is_id, same_id};
 use crate::value::{Fields, Value};
 
 /// What a condition comes to.
@@ -55,6 +55,11 @@ impl Condition {
                 operator,
                 right,
             } => {
+                if let Some((name, text)) = id_and_literal(left, right)
+                    && let Some(is_same) = fields.has_id(name, text)
+                {
+                    return Truth::from(is_same == (*operator == Comparison::Equal));
+                }
                 let names_id = |it: &Operand| matches!(it, Operand::Property(name) if is_id(name));
                 match (left.evaluate(fields), right.evaluate(fields)) {
                     (Some(Value::String(a)), Some(Value::String(b)))
@@ -80,8 +85,12 @@ impl Condition {
                 strings,
                 negated,
             } => of_string(fields.get(name), *negated, |string| {
-                strings.contains(string)
-                    || (is_id(name) && strings.iter().any(|it| same_id(it, string)))
+                let is_same = |it: &String| {
+                    fields
+                        .has_id(name, it)
+                        .unwrap_or_else(|| same_id(it, string))
+                };
+                strings.contains(string) || (is_id(name) && strings.iter().any(is_same))
             }),
             Self::Like {
                 name,

@@ -1,5 +1,8 @@
 //! Message and correlation ids as JMS applications write them.
 
+use crate::condition::{Comparison, Condition, Operand};
+use crate::value::Value;
+
 /// How Qpid JMS shows a binary id, such as the `MsgId` of a native message. IBM MQ has only `ID:` before the digits.
 const BINARY: &str = "ID:AMQP_BINARY:";
 
@@ -14,4 +17,64 @@ pub(crate) fn same_id(a: &str, b: &str) -> bool {
         digits.is_some_and(|(a, b)| a.eq_ignore_ascii_case(b))
     };
     a == b || is_notation_of(a, b) || is_notation_of(b, a)
+}
+
+/// The name and the literal, if one operand is an id and the other a string.
+pub(crate) fn id_and_literal<'a>(
+    left: &'a Operand,
+    right: &'a Operand,
+) -> Option<(&'a str, &'a str)> {
+    match (left, right) {
+        (Operand::Property(name), Operand::Literal(Value::String(text)))
+        | (Operand::Literal(Value::String(text)), Operand::Property(name))
+            if is_id(name) =>
+        {
+            Some((name, text))
+        }
+        _ => None,
+    }
+}
+
+pub(crate) fn requires_id(condition: &Condition) -> bool {
+    match condition {
+        Condition::And(all) => all.iter().any(requires_id),
+        Condition::Or(all) => all.iter().all(requires_id),
+        Condition::Compare {
+            left,
+            operator,
+            right,
+        } => *operator == Comparison::Equal && id_and_literal(left, right).is_some(),
+        Condition::In { name, negated, .. } => is_id(name) && !negated,
+        Condition::Not(_)
+        | Condition::Constant(_)
+        | Condition::Property(_)
+        | Condition::Between { .. }
+        | Condition::Like { .. }
+        | Condition::IsNull { .. } => false,
+    }
+}
+
+pub(crate) fn collect_correlation_ids<'a>(condition: &'a Condition, found: &mut Vec<&'a str>) {
+    match condition {
+        Condition::Not(inner) => collect_correlation_ids(inner, found),
+        Condition::And(all) | Condition::Or(all) => {
+            for inner in all {
+                collect_correlation_ids(inner, found);
+            }
+        }
+        Condition::Compare { left, right, .. } => {
+            if let Some(("JMSCorrelationID", text)) = id_and_literal(left, right) {
+                found.push(text);
+            }
+        }
+        Condition::In { name, strings, .. } if name == "JMSCorrelationID" => {
+            found.extend(strings.iter().map(String::as_str));
+        }
+        Condition::In { .. }
+        | Condition::Constant(_)
+        | Condition::Property(_)
+        | Condition::Between { .. }
+        | Condition::Like { .. }
+        | Condition::IsNull { .. } => {}
+    }
 }

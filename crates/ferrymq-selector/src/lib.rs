@@ -17,6 +17,7 @@ mod condition;
 mod error;
 mod evaluate;
 mod ids;
+mod jms;
 mod like;
 mod message;
 mod parse;
@@ -29,15 +30,18 @@ mod value;
 pub use error::{SelectorError, SelectorErrorKind};
 pub use evaluate::Truth;
 pub use like::{LIKE_PART_LENGTH_MAX, LikePattern, PatternProblem};
-pub use message::MessageFields;
+pub use message::{MessageFields, PublicationFields};
 pub use parse::NESTING_MAX;
 
 pub use value::{Fields, Value};
 
 use condition::Condition;
 
-/// The longest selector, in bytes. `MQ_SELECTOR_LENGTH`. Beyond: 2519.
+/// The longest selector of a subscription, rule or job, in bytes. `MQ_SELECTOR_LENGTH`. Beyond: 2519.
 pub const SELECTOR_LENGTH_MAX: usize = 10_240;
+
+/// The longest selector of a get, browse or consumer, in bytes. Beyond: 2519. Camel lists every open request in one.
+pub const CONSUMER_SELECTOR_LENGTH_MAX: usize = 64 * 1024;
 
 /// A condition over the properties of a message.
 ///
@@ -55,7 +59,29 @@ impl Selector {
     /// # Errors
     /// [`SelectorError`]: 2459 with the position of what is wrong; 2519 if the text is too long; 2504 if no property is named and the condition is not TRUE.
     pub fn parse(text: &str) -> Result<Self, SelectorError> {
-        parse::parse(text).map(|condition| Self { condition })
+        parse::parse(text, SELECTOR_LENGTH_MAX).map(|condition| Self { condition })
+    }
+
+    /// Parses a selector that is not stored, and may therefore have [`CONSUMER_SELECTOR_LENGTH_MAX`] bytes.
+    ///
+    /// # Errors
+    /// As [`Selector::parse`].
+    pub fn parse_for_consumer(text: &str) -> Result<Self, SelectorError> {
+        parse::parse(text, CONSUMER_SELECTOR_LENGTH_MAX).map(|condition| Self { condition })
+    }
+
+    /// Whether it selects only messages whose `JMSMessageID` or `JMSCorrelationID` it lists.
+    #[must_use]
+    pub fn requires_id(&self) -> bool {
+        ids::requires_id(&self.condition)
+    }
+
+    /// The strings that it compares `JMSCorrelationID` with.
+    #[must_use]
+    pub fn correlation_ids(&self) -> Vec<&str> {
+        let mut found = Vec::new();
+        ids::collect_correlation_ids(&self.condition, &mut found);
+        found
     }
 
     /// Whether a message with these properties is chosen: the condition is TRUE, neither FALSE nor unknown.

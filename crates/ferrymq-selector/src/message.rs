@@ -2,8 +2,10 @@
 
 use std::borrow::Cow;
 
-use ferrymq_types::{AMQP_PROPERTY, MessageDescriptor, Persistence, PropertyValue, Timestamp};
+use ferrymq_types::amqp::TOPIC_PROPERTY;
+use ferrymq_types::{MessageDescriptor, Persistence, PropertyValue, Timestamp};
 
+use crate::jms::JmsFields;
 use crate::value::{Fields, Value};
 
 /// A message without its data. `Root.MQMD.` before a field of the descriptor, by IBM's name; JMS header names as IBM MQ maps
@@ -25,8 +27,14 @@ impl Fields for MessageFields<'_> {
         if let Some(field) = name.strip_prefix("Root.MQMD.") {
             return self.field(field);
         }
+        let jms = || JmsFields::new(*self);
+        if name == "JMSCorrelationID"
+            && let Some(id) = jms().correlation_id()
+        {
+            return Some(id);
+        }
         let Some(value) = self.descriptor.properties.get(name) else {
-            return self.jms(name);
+            return jms().get(name);
         };
         Some(match value {
             PropertyValue::Null => return None,
@@ -40,6 +48,37 @@ impl Fields for MessageFields<'_> {
             PropertyValue::Float64(value) => Value::Float(*value),
             PropertyValue::String(value) => Value::String(Cow::Borrowed(value)),
         })
+    }
+
+    fn has_id(&self, name: &str, text: &str) -> Option<bool> {
+        JmsFields::new(*self).has_id(name, text)
+    }
+}
+
+/// A message that is being published. Its topic is not yet among its properties.
+#[derive(Debug, Clone, Copy)]
+pub struct PublicationFields<'a> {
+    message: MessageFields<'a>,
+    topic: &'a str,
+}
+
+impl<'a> PublicationFields<'a> {
+    /// From a message and its topic string.
+    #[must_use]
+    pub const fn new(message: MessageFields<'a>, topic: &'a str) -> Self {
+        Self { message, topic }
+    }
+}
+
+impl Fields for PublicationFields<'_> {
+    fn get(&self, name: &str) -> Option<Value<'_>> {
+        let is_topic = matches!(name, TOPIC_PROPERTY | "JMSDestination");
+        let topic = is_topic.then_some(Value::String(Cow::Borrowed(self.topic)));
+        self.message.get(name).or(topic)
+    }
+
+    fn has_id(&self, name: &str, text: &str) -> Option<bool> {
+        self.message.has_id(name, text)
     }
 }
 
@@ -80,54 +119,6 @@ impl MessageFields<'_> {
             "Offset" => number(d.offset),
             "MsgFlags" => number(d.message_flags),
             "OriginalLength" => Some(Value::Integer(i64::from(d.original_length))),
-            _ => None,
-        }
-    }
-
-    /// A JMS header field that no property sets, from the descriptor.
-    fn jms(&self, name: &str) -> Option<Value<'_>> {
-        let d = self.descriptor;
-        let id = |bytes: &[u8; 24]| {
-            let text = format!("ID:{}", hex::encode(bytes));
-            (bytes != &[0; 24]).then_some(Value::String(Cow::Owned(text)))
-        };
-        let is_amqp = || d.properties.get(AMQP_PROPERTY).is_some();
-        match name {
-            "JMSMessageID" if is_amqp() => match self.get("jms.Mid") {
-                Some(Value::String(id)) if !id.starts_with("ID:") => {
-                    Some(Value::String(format!("ID:AMQP_NO_PREFIX:{id}").into()))
-                }
-                id => id,
-            },
-            "JMSCorrelationID" if is_amqp() => None,
-            "JMSTimestamp" if is_amqp() => self.get("jms.Tms").or(Some(Value::Integer(0))),
-            "JMSXDeliveryCount" => Some(Value::Integer(i64::from(
-                self.backout_count.saturating_add(1),
-            ))),
-            "JMSXUserID" if !d.user_identifier.is_empty() => self.field("UserIdentifier"),
-            "JMSPriority" => Some(Value::Integer(i64::from(d.priority.get()))),
-            "JMSMessageID" => id(d.message_id.as_bytes()),
-            "JMSCorrelationID" => id(d.correlation_id.as_bytes()),
-            "JMSTimestamp" => {
-                let millis = d.put_time.as_millis();
-                Some(Value::Integer(i64::try_from(millis).unwrap_or(i64::MAX)))
-            }
-            "JMSDeliveryMode" => {
-                let persistent = self.is_persistent();
-                let mode = if persistent {
-                    "PERSISTENT"
-                } else {
-                    "NON_PERSISTENT"
-                };
-                Some(Value::String(Cow::Borrowed(mode)))
-            }
-            "JMSRedelivered" => Some(Value::Boolean(self.backout_count > 0)),
-            "JMSXGroupID" => id(d.group_id.as_bytes()),
-            "JMSXGroupSeq" if d.is_in_group() => self.field("MsgSeqNumber"),
-            "JMSReplyTo" if !d.reply_to_queue.is_empty() => {
-                let uri = format!("queue://{}/{}", d.reply_to_queue_manager, d.reply_to_queue);
-                Some(Value::String(Cow::Owned(uri)))
-            }
             _ => None,
         }
     }

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 
-use crate::SELECTOR_LENGTH_MAX;
 use crate::condition::{Arithmetic, Comparison, Condition, Level, Operand, Sign};
 use crate::error::{SelectorError, SelectorErrorKind};
 use crate::evaluate::Truth;
@@ -30,8 +29,8 @@ struct Part {
     position: usize,
 }
 
-pub(crate) fn parse(text: &str) -> Result<Condition, SelectorError> {
-    if text.len() > SELECTOR_LENGTH_MAX {
+pub(crate) fn parse(text: &str, length_max: usize) -> Result<Condition, SelectorError> {
+    if text.len() > length_max {
         return Err(SelectorError {
             position: 1,
             kind: SelectorErrorKind::TooLong,

@@ -37,4 +37,9 @@ pub trait Fields {
     /// The value of the property with this name, which is case-significant: `colour`, or `Root.MQMD.Priority` for a field
     /// of the descriptor. `None` if the message has no such property or its value is null.
     fn get(&self, name: &str) -> Option<Value<'_>>;
+
+    /// Whether `text` is a notation of the id that `name` stands for. With `None`, it is compared with the value of [`Fields::get`].
+    fn has_id(&self, _name: &str, _text: &str) -> Option<bool> {
+        None
+    }
 }

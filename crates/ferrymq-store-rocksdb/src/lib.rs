@@ -21,7 +21,9 @@ mod rows;
 pub use database::{RocksOptions, Visit};
 pub use kv::{Durability, Kv, KvBatch};
 pub use maintenance::RowUsage;
-pub use managed::{ManagedStore, UpkeepTask, log_journal_shortage};
+#[doc(hidden)]
+pub use managed::log_journal_shortage;
+pub use managed::{ManagedStore, UpkeepTask};
 pub use rows::RocksRows;
 
 #[cfg(test)]

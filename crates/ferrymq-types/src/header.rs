@@ -4,7 +4,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 
 use crate::{
     AccountingToken, ApplicationType, CorrelationId, MessageDescriptor, MessageId, MessageType,
-    Persistence, Priority, ReasonCode, ReportOptions, Timestamp,
+    Persistence, Priority, QueueName, ReasonCode, ReportOptions, Timestamp,
 };
 
 /// Why bytes are not the header that their format says they are.
@@ -64,6 +64,19 @@ impl<'a> Fields<'a> {
         let text = core::str::from_utf8(text).map_err(|_| HeaderError::Field(field))?;
         Ok(text.trim_end_matches(' ').to_owned())
     }
+
+    /// A queue name, in the application's form if the MQ name tells it.
+    pub(crate) fn queue(&mut self, field: &'static str) -> Result<String, HeaderError> {
+        let text = self.text(QueueName::LENGTH_MAX, field)?;
+        if !text.contains(['_', '-', ':']) {
+            return Ok(text);
+        }
+        Ok(QueueName::new(&text).map_or(text, |name| name.reduced().to_string()))
+    }
+}
+
+pub(crate) fn put_queue(out: &mut BytesMut, name: &str) {
+    put_text(out, &QueueName::mq_form(name), QueueName::LENGTH_MAX);
 }
 
 pub(crate) fn put_text(out: &mut BytesMut, text: &str, length: usize) {
@@ -158,7 +171,7 @@ impl DeadLetterHeader {
         out.put_slice(b"DLH ");
         out.put_u32_le(1);
         out.put_u32_le(self.reason.get());
-        put_text(out, &self.destination_queue, 48);
+        put_queue(out, &self.destination_queue);
         put_text(out, &self.destination_queue_manager, 48);
         out.put_u32_le(self.encoding);
         out.put_u32_le(self.coded_character_set_id);
@@ -192,7 +205,7 @@ impl DeadLetterHeader {
         };
         Ok(Self {
             reason: ReasonCode::new(ordered(f.u32()?)),
-            destination_queue: f.text(48, "DestQName")?,
+            destination_queue: f.queue("DestQName")?,
             destination_queue_manager: f.text(48, "DestQMgrName")?,
             encoding: ordered(f.u32()?),
             coded_character_set_id: ordered(f.u32()?),
@@ -234,7 +247,7 @@ impl TransmissionHeader {
         let mut out = BytesMut::with_capacity(Self::LENGTH.saturating_add(Self::EXTENSION_LENGTH));
         out.put_slice(b"XQH ");
         out.put_u32_le(1);
-        put_text(&mut out, &self.remote_queue, 48);
+        put_queue(&mut out, &self.remote_queue);
         put_text(&mut out, &self.remote_queue_manager, 48);
         let extended = Self::needs_extension(d);
         out.put_slice(b"MD  ");
@@ -259,7 +272,7 @@ impl TransmissionHeader {
         out.put_slice(d.message_id.as_bytes());
         out.put_slice(d.correlation_id.as_bytes());
         out.put_u32_le(0);
-        put_text(&mut out, &d.reply_to_queue, 48);
+        put_queue(&mut out, &d.reply_to_queue);
         put_text(&mut out, &d.reply_to_queue_manager, 48);
         put_text(&mut out, &d.user_identifier, 12);
         out.put_slice(d.accounting_token.as_bytes());
@@ -313,7 +326,7 @@ impl TransmissionHeader {
         if f.bytes(4)? != b"XQH " || f.u32()? != 1 {
             return Err(HeaderError::NotThisHeader);
         }
-        let remote_queue = f.text(48, "RemoteQName")?;
+        let remote_queue = f.queue("RemoteQName")?;
         let remote_queue_manager = f.text(48, "RemoteQMgrName")?;
         if f.bytes(4)? != b"MD  " || f.u32()? != 1 {
             return Err(HeaderError::Field("MsgDesc"));
@@ -348,7 +361,7 @@ impl TransmissionHeader {
         d.correlation_id =
             CorrelationId::from_slice(f.bytes(24)?).ok_or(HeaderError::Field("CorrelId"))?;
         f.u32()?; // BackoutCount: not carried
-        d.reply_to_queue = f.text(48, "ReplyToQ")?;
+        d.reply_to_queue = f.queue("ReplyToQ")?;
         d.reply_to_queue_manager = f.text(48, "ReplyToQMgr")?;
         d.user_identifier = f.text(12, "UserIdentifier")?;
         d.accounting_token = AccountingToken::from_slice(f.bytes(32)?)

@@ -9,6 +9,8 @@
 )]
 
 mod account;
+#[doc(hidden)]
+pub mod amqp;
 mod attribute_value;
 mod cipher_spec;
 mod descriptor;
@@ -25,6 +27,7 @@ mod names;
 mod pcf;
 mod placement;
 mod properties;
+mod queue_name;
 mod reason;
 mod reason_pages;
 pub mod rfh2;
@@ -54,9 +57,7 @@ pub use ids::{
 pub use job::{JobFilter, JobOrder, JobProgress, JobRow, JobState, MoveExpiry};
 pub use limits::*;
 pub use message::Message;
-pub use names::{
-    ChannelName, ClusterName, NameError, ObjectName, ProcessName, QueueManagerName, QueueName,
-};
+pub use names::{ChannelName, ClusterName, NameError, ObjectName, ProcessName, QueueManagerName};
 pub use pcf::{
     PCF_COMMAND_CHANNEL_EVENT, PCF_COMMAND_CHANNEL_STATISTICS, PCF_COMMAND_PERFORMANCE_EVENT,
     PCF_COMMAND_QUEUE_MANAGER_EVENT, PCF_PARAMETERS_MAX, PCF_TYPE_EVENT, PCF_TYPE_STATISTICS,
@@ -67,6 +68,7 @@ pub use properties::{
     AMQP_PROPERTY, PROPERTIES_LENGTH_MAX, PROPERTIES_MAX, PROPERTY_NAME_LENGTH_MAX, Properties,
     Property, PropertyValue,
 };
+pub use queue_name::QueueName;
 pub use reason::{CompletionCode, ReasonCode};
 pub use time::Timestamp;
 pub use topic::{

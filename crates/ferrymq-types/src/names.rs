@@ -4,6 +4,8 @@ use core::fmt;
 use core::str::FromStr;
 use std::sync::Arc;
 
+use crate::QueueName;
+
 /// Why a name is refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NameError {
@@ -18,7 +20,7 @@ pub enum NameError {
         /// Characters allowed.
         max: usize,
     },
-    /// A character outside `A-Z a-z 0-9 . / _ %`.
+    /// A character outside `A-Z a-z 0-9 . / _ %`; queue names may also have `-` and `:`.
     #[error(
         "character {character:?} at position {position} is not allowed in a name (A-Z a-z 0-9 . / _ %)"
     )]
@@ -30,15 +32,21 @@ pub enum NameError {
     },
 }
 
-fn check(text: &str, max: usize) -> Result<&str, NameError> {
+/// Whether IBM MQ allows the character in a name.
+pub(crate) const fn is_mq_character(c: char) -> bool {
+    c.is_ascii_alphanumeric() || matches!(c, '.' | '/' | '_' | '%')
+}
+
+pub(crate) fn check(
+    text: &str,
+    max: usize,
+    allows: impl Fn(char) -> bool,
+) -> Result<&str, NameError> {
     let text = text.trim_end_matches(' ');
     if text.is_empty() {
         return Err(NameError::Empty);
     }
-    let bad = text
-        .chars()
-        .enumerate()
-        .find(|(_, c)| !(c.is_ascii_alphanumeric() || matches!(c, '.' | '/' | '_' | '%')));
+    let bad = text.chars().enumerate().find(|(_, c)| !allows(*c));
     if let Some((index, character)) = bad {
         return Err(NameError::Character {
             character,
@@ -54,23 +62,8 @@ fn check(text: &str, max: usize) -> Result<&str, NameError> {
     Ok(text)
 }
 
-/// A poison queue is called after its queue.
-const POISON: &str = ";POISON";
-
-/// The name of a queue, or of the poison queue of one.
-fn check_queue(text: &str, max: usize) -> Result<&str, NameError> {
-    let text = text.trim_end_matches(' ');
-    match text.strip_suffix(POISON) {
-        Some(queue) => check(queue, max).map(|_| text),
-        None => check(text, max),
-    }
-}
-
 macro_rules! name_type {
     ($(#[$doc:meta])* $name:ident, $max:expr) => {
-        name_type!($(#[$doc])* $name, $max, check);
-    };
-    ($(#[$doc:meta])* $name:ident, $max:expr, $check:ident) => {
         $(#[$doc])*
         #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub struct $name(Arc<str>);
@@ -84,7 +77,7 @@ macro_rules! name_type {
             /// # Errors
             /// [`NameError`] if it is empty, too long or has a character that names may not have.
             pub fn new(text: &str) -> Result<Self, NameError> {
-                $check(text, Self::LENGTH_MAX).map(|t| Self(t.into()))
+                check(text, Self::LENGTH_MAX, is_mq_character).map(|t| Self(t.into()))
             }
 
             /// As text, without padding.
@@ -133,13 +126,6 @@ name_type!(
     48
 );
 name_type!(
-    /// The name of a queue, of any kind: 1 to 48 characters of `A-Z a-z 0-9 . / _ %`. Case counts. The poison queue of a queue has
-    /// `;POISON` behind them.
-    QueueName,
-    48,
-    check_queue
-);
-name_type!(
     /// The name of a channel: 1 to 20 characters of `A-Z a-z 0-9 . / _ %`. Case counts.
     ChannelName,
     20
@@ -164,7 +150,7 @@ impl QueueManagerName {
     /// The same characters as a queue name: a transmission queue is found by the name of the queue manager that it leads to.
     #[must_use]
     pub fn as_queue_name(&self) -> QueueName {
-        QueueName(self.0.clone())
+        QueueName::plain(self.0.clone())
     }
 }
 
@@ -172,29 +158,7 @@ impl QueueName {
     /// The same characters as a queue-manager name: a remote definition can stand for a queue manager.
     #[must_use]
     pub fn as_queue_manager_name(&self) -> QueueManagerName {
-        QueueManagerName(self.0.clone())
-    }
-
-    /// The name of its poison queue; that of a poison queue is its own.
-    #[must_use]
-    pub fn poison_queue(&self) -> Self {
-        if self.is_poison_queue() {
-            self.clone()
-        } else {
-            Self([&self.0, POISON].concat().into())
-        }
-    }
-
-    /// Whether it is the name of a poison queue, which no command defines.
-    #[must_use]
-    pub fn is_poison_queue(&self) -> bool {
-        self.0.ends_with(POISON)
-    }
-
-    /// The name of the queue whose poison queue this is.
-    #[must_use]
-    pub fn poison_origin(&self) -> Option<&str> {
-        self.0.strip_suffix(POISON)
+        QueueManagerName(self.mq_name().into())
     }
 }
 
@@ -231,7 +195,7 @@ mod tests {
             "  ",
             " A",
             "A B",
-            "../A-",
+            "../A\\",
             "A\n",
             "A'",
             "A(",

@@ -2,7 +2,7 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-use crate::header::{Fields, HeaderError, put_text};
+use crate::header::{Fields, HeaderError, put_queue, put_text};
 
 /// What a trigger message says: which queue wants to be served, and by which application. `MQTM`, 684 bytes.
 ///
@@ -37,7 +37,7 @@ impl TriggerMessage {
         let mut out = BytesMut::with_capacity(Self::LENGTH);
         out.put_slice(b"TM  ");
         out.put_u32_le(1);
-        put_text(&mut out, &self.queue, 48);
+        put_queue(&mut out, &self.queue);
         put_text(&mut out, &self.process, 48);
         put_text(&mut out, &self.trigger_data, 64);
         out.put_u32_le(self.application_type);
@@ -63,7 +63,7 @@ impl TriggerMessage {
             return Err(HeaderError::NotThisHeader);
         }
         Ok(Self {
-            queue: f.text(48, "QName")?,
+            queue: f.queue("QName")?,
             process: f.text(48, "ProcessName")?,
             trigger_data: f.text(64, "TriggerData")?,
             application_type: f.u32()?,

@@ -44,6 +44,31 @@
       <plugin>
         <artifactId>maven-dependency-plugin</artifactId>
         <version>3.11.0</version>
+        <executions>
+          <!-- `dependency:unpack@artemis` installs the reference broker without its web console. -->
+          <execution>
+            <id>artemis</id>
+            <configuration>
+              <artifactItems>
+                <artifactItem>
+                  <groupId>org.apache.activemq</groupId>
+                  <artifactId>apache-artemis</artifactId>
+                  <version>2.44.0</version>
+                  <classifier>bin</classifier>
+                  <type>zip</type>
+                  <includes>*/bin/**,*/lib/**</includes>
+                  <fileMappers>
+                    <fileMapper implementation="org.codehaus.plexus.components.io.filemappers.RegExpFileMapper">
+                      <pattern>^[^/]+</pattern>
+                      <replacement>.</replacement>
+                    </fileMapper>
+                  </fileMappers>
+                </artifactItem>
+              </artifactItems>
+              <markersDirectory>${outputDirectory}</markersDirectory>
+            </configuration>
+          </execution>
+        </executions>
       </plugin>
     </plugins>
   </build>

@@ -54,13 +54,48 @@ def test_refusals_have_a_condition_and_a_reason_code(
     assert delivery.remote.condition.name == "amqp:resource-limit-exceeded"
 
 
-def test_inhibiting_gets_detaches_a_waiting_receiver(
+def test_receivers_and_browsers_wait_while_gets_are_disabled(
     connection: BlockingConnection, queue: str
 ) -> None:
-    receiver = connection.create_receiver(queue, credit=10)
+    browser = connection.create_receiver(queue, credit=10, name="browser", options=Copy())
     mqsc(f"ALTER QLOCAL({queue}) GET(DISABLED)")
-    with pytest.raises(LinkDetached, match="2016 "):
-        receiver.receive()
+    connection.create_sender(queue).send(Message("a"))
+    inbox = Inbox(connection, queue, options=AtMostOnce())
+    assert inbox.drain() == []
+    mqsc(f"ALTER QLOCAL({queue}) GET(ENABLED)")
+    assert browser.receive().body == "a"
+    assert inbox.drain() == ["a"]
+
+
+def test_a_presettled_sender_goes_on_after_a_refusal(
+    connection: BlockingConnection, queue: str
+) -> None:
+    mqsc(f"ALTER QLOCAL({queue}) MAXMSGL(1000)")
+    sender = connection.create_sender(queue, options=AtMostOnce())
+    inbox = Inbox(connection, queue)
+    sender.send(Message("x" * 2000))
+    for body in "ab":
+        sender.send(Message(body))
+        assert inbox.next()[1].body == body
+
+
+def test_the_selectors_of_a_connection_share_a_limit(
+    connection: BlockingConnection, queue: str
+) -> None:
+    selector = Selector("n = 1".ljust(30_000))
+    receivers = [Inbox(connection, queue, name=str(n), options=selector) for n in range(140)]
+    with pytest.raises(LinkDetached, match="bytes of selectors"):
+        Inbox(connection, queue, options=selector)
+    assert receivers[0].drain() == []
+
+
+def test_ten_priorities_are_distinct_and_the_default_is_four(
+    connection: BlockingConnection, queue: str
+) -> None:
+    sender = connection.create_sender(queue)
+    for priority in [*range(10), 200]:
+        sender.send(Message(priority, priority=priority))
+    assert Inbox(connection, queue).drain() == [9, 200, *range(8, -1, -1)]
 
 
 def test_an_aborted_transfer_is_discarded(connection: BlockingConnection, queue: str) -> None:

@@ -64,7 +64,10 @@ async fn bad_input_ends_only_its_own_connection_and_its_cause_is_logged() {
     let mut bystander = send(&nodes, &opened(&[]));
 
     let deep = (0..1000).fold(vec![0x40], |inner, _| list(1, &inner));
-    let cases: [(&[u8], &str); 11] = [
+    let mut misplaced_open = opened(&[]);
+    misplaced_open[HEADER.len() + 7] = 1;
+    let cases: [(&[u8], &str); 12] = [
+        (&misplaced_open, "on channel 1"),
         (b"AMQP\x00\x00\x09\x01", "AMQP 0-9-1"),
         (b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n", "speaks HTTP"),
         (b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "speaks HTTP"),

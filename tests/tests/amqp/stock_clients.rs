@@ -17,10 +17,8 @@ async fn start(count: usize, sessions: &str) -> Nodes {
 }
 
 /// Runs cases on QM1, which has a channel to QM2 and one back. `OUT` leads to `IN` on QM2, and `ROUND.TRIP` through QM2 to `BACK`.
-async fn run_with_channels(library: Library, cases: &[&str]) {
-    let Some(client) = StockClient::find(library) else {
-        return;
-    };
+async fn run_with_channels(library: Library, cases: &[&str]) -> Option<Nodes> {
+    let client = StockClient::find(library)?;
     let nodes = start(2, "").await;
     for (from, to) in [(1, 2), (2, 1)] {
         let channel = format!("CHANNEL(QM{from}.TO.QM{to})");
@@ -48,6 +46,7 @@ async fn run_with_channels(library: Library, cases: &[&str]) {
     let second = Endpoint::of(&nodes, 2).url.into();
     endpoint.environment.push(("QM2_AMQP_URL", second));
     client.run_cases(&endpoint, cases);
+    Some(nodes)
 }
 
 /// Runs cases on one node.
@@ -60,20 +59,34 @@ async fn run(library: Library, cases: &[&str]) {
 
 #[tokio::test]
 async fn jms_uses_queues_topics_and_temporary_destinations() {
-    let cases = ["Queues", "Topics", "Connections"];
+    let cases = ["Queues", "Topics", "Connections", "LastingLinks"];
     run(Library::Jms, &cases).await;
 }
 
 #[tokio::test]
 async fn the_queue_manager_decides_on_redelivery_to_jms() {
-    let cases = ["Transactions", "Acknowledgements", "Redelivery"];
+    let cases = ["Transactions", "Acknowledgements", "Redelivery", "Groups"];
     run(Library::Jms, &cases).await;
 }
 
 #[tokio::test]
 async fn a_jms_message_is_the_same_everywhere() {
-    let cases = ["Messages", "NativeInterfaces", "RemoteQueues"];
-    run_with_channels(Library::Jms, &cases).await;
+    let cases = [
+        "Messages",
+        "NativeInterfaces",
+        "OtherBrokers",
+        "RemoteQueues",
+    ];
+    if let Some(nodes) = run_with_channels(Library::Jms, &cases).await {
+        nodes.expect_logged(&["FMQ9447W"]);
+        for warning in [
+            "_AMQ_LVQ_NAME",
+            "this is one topic",
+            "only another broker sets",
+        ] {
+            nodes.wait_logged(1, warning).await;
+        }
+    }
 }
 
 #[tokio::test]
@@ -92,8 +105,16 @@ async fn regression_a_jms_connection_may_be_used_long_after_it_was_created() {
 
 #[tokio::test]
 async fn proton_settles_deliveries_and_gets_every_section_back() {
-    let cases = ["test_links.py", "test_outcomes.py", "test_sections.py"];
-    run_with_channels(Library::Proton, &cases).await;
+    let cases = [
+        "test_links.py",
+        "test_outcomes.py",
+        "test_protocol.py",
+        "test_sections.py",
+    ];
+    if let Some(nodes) = run_with_channels(Library::Proton, &cases).await {
+        nodes.expect_logged(&["FMQ9448W"]);
+        nodes.wait_logged(1, "FMQ9448W").await;
+    }
 }
 
 #[tokio::test]

@@ -54,10 +54,10 @@ fn the_effective_policy_honours_bothresh_and_names_the_target() {
         &node.mqsc("DISPLAY REDELIVERY('*') EFFECTIVE(PAYMENTS.EU)"),
         "TARGET(DLQ.PAYMENTS.EU)",
     );
-    let long = "L".repeat(48);
+    let long = "L".repeat(255);
     assert_has(
         &node.mqsc(&format!("DEFINE QLOCAL({long})")),
-        "longer than 48",
+        "longer than 255",
     );
     assert_has(
         &node.run(&format!("dlq policy test {long}")),
@@ -72,7 +72,7 @@ fn the_effective_policy_honours_bothresh_and_names_the_target() {
         "no name can match PAY.>",
     );
     let findings = text(&node.home.run(&node.arguments("config check")).stdout);
-    for part in ["FWDQ NOSUCH", "longer than 48"] {
+    for part in ["FWDQ NOSUCH", "longer than 255"] {
         assert_has(&findings, part);
     }
 }

@@ -9,4 +9,5 @@ mod helm;
 mod impersonation;
 mod manual;
 mod memory;
+mod queue_names;
 pub(crate) mod shell;

@@ -16,6 +16,7 @@ async fn a_restarted_node_is_ready_for_a_rollout_once_its_replicas_have_been_in_
     let probe = |query: &str| {
         let mut curl = Command::new("curl");
         curl.args(["-s", "--noproxy", "*", "-w", " %{http_code}"]);
+        curl.args(["--max-time", "60"]);
         let output = curl.arg(format!("http://{metrics}/readyz{query}")).output();
         text(&output.unwrap().stdout)
     };

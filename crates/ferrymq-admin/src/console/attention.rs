@@ -348,7 +348,7 @@ fn describe_alert(visit: &Visit, qmgr: &str, alert: &pb::Alert) -> Description {
             ),
         ),
         "held" => (
-            "No backout or dead-letter queue accepts a failed message.",
+            "No backout or dead-letter queue accepts a failed message, or ORDERACT(HOLD) keeps it.",
             ui::button(
                 &super::states::address(qmgr, &alert.queue, "held"),
                 "See why",

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use ferrymq_proto::admin_v1 as pb;
+use ferrymq_types::QueueName;
 
 use super::params::queue_url;
 use super::ui::{self, Field, Html, Table, Tone, cells, format};
@@ -64,6 +65,8 @@ pub(super) fn badges(queue: &pb::QueueSummary) -> Html {
 
 pub(super) async fn list(visit: Visit) -> Result<Page> {
     let snapshot = visit.snapshot().await?;
+    // The queue may be listed under its adapted name.
+    let adapted = QueueName::mq_form(visit.params.text("search"));
     let search = visit
         .params
         .text("search")
@@ -86,7 +89,9 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
         .filter(|(queue, ..)| {
             (with_system || !is_system(&queue.name))
                 && kind.is_none_or(|kind| kind == queue.kind)
-                && (search.is_empty() || queue.name.to_ascii_uppercase().contains(&search))
+                && (search.is_empty()
+                    || queue.name.to_ascii_uppercase().contains(&search)
+                    || queue.name == adapted)
         });
     let mut queues = Vec::new();
     let mut totals = BTreeMap::<_, Total<'_>>::new();

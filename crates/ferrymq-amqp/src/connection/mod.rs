@@ -15,6 +15,7 @@ use self::sessions::Sessions;
 use self::timers::Timers;
 use crate::sasl::Exchange;
 use crate::session::Shared;
+use crate::terminus::selector_length;
 use crate::transactions::Transactions;
 use crate::wire::{Frame, Layer, Reader, Writer, decode};
 use crate::{
@@ -105,6 +106,11 @@ impl Connection {
     #[must_use]
     pub const fn incomplete_bytes(&self) -> usize {
         self.shared.incomplete_bytes
+    }
+
+    /// Frees the incomplete messages. The rest of each is discarded, and it is then rejected with this error.
+    pub fn refuse_incomplete(&mut self, error: &Error) {
+        self.sessions.refuse_incomplete(error, &mut self.shared);
     }
 
     /// Replaces [`Limits::idle_timeout`]. Call it before [`Command::Open`], which tells the peer.
@@ -289,10 +295,28 @@ impl Connection {
                     Event::AuthenticationRequested(credentials),
                 );
             }
-        } else if !frame.body.is_empty() {
-            self.on_frame(&frame)?;
+        } else {
+            self.check_channel(frame.channel)?;
+            if !frame.body.is_empty() {
+                self.on_frame(&frame)?;
+            }
         }
         Ok(true)
+    }
+
+    /// Until `open` has set the limit, there is only channel 0 (2.4.1).
+    fn check_channel(&self, channel: u16) -> Result<(), Fault> {
+        let max = if self.phase == Phase::PeerOpen {
+            0
+        } else {
+            self.shared.limits.sessions_max.saturating_sub(1)
+        };
+        if channel > max {
+            return Err(Fault::Framing(format!(
+                "it is on channel {channel} and the highest is {max}"
+            )));
+        }
+        Ok(())
     }
 
     fn on_header(&mut self, layer: Layer) -> Result<(), Fault> {
@@ -316,16 +340,29 @@ impl Connection {
 
     fn on_frame(&mut self, frame: &Frame) -> Result<(), Fault> {
         let (sessions, shared, channel) = (&mut self.sessions, &mut self.shared, frame.channel);
-        let (performative, payload) = decode(&frame.body, shared.limits.control_size_max)?;
+        let (performative, payload) = decode(&frame.body, u32::MAX)?;
+        let size = frame.body.len().saturating_sub(payload.len());
+        // The owner limits selectors, and refuses only their link.
+        let selector = if let Performative::Attach(attach) = &performative {
+            selector_length(attach)
+        } else {
+            0
+        };
+        if size.saturating_sub(selector) > shared.limits.control_size_max as usize {
+            return Err(Fault::Limit("the size of a performative"));
+        }
         if matches!(performative, Performative::Open(_)) != (self.phase == Phase::PeerOpen) {
             return Err(Fault::Violation(
                 "open must be the first frame, and only that",
             ));
         }
+        if !sessions.admit(channel, &performative, shared)? {
+            return Ok(());
+        }
         match performative {
             Performative::Open(open) => self.on_open(open)?,
             Performative::Begin(begin) => sessions.begin(channel, &begin, shared)?,
-            Performative::Attach(attach) => sessions.attach(channel, attach, shared)?,
+            Performative::Attach(attach) => sessions.attach(channel, attach, size, shared)?,
             Performative::Flow(flow) => sessions.on_channel(channel)?.on_flow(&flow, shared)?,
             Performative::Transfer(transfer) => {
                 let session = sessions.on_channel(channel)?;
@@ -347,7 +384,11 @@ impl Connection {
     }
 
     fn on_open(&mut self, open: Open) -> Result<(), Fault> {
-        let limits = &self.shared.limits;
+        let limits = &mut self.shared.limits;
+        // Each session is answered on the peer's channel, so both limits apply.
+        limits.sessions_max = limits
+            .sessions_max
+            .min(open.channel_max.0.saturating_add(1));
         if let Some(ms @ 1..) = open.idle_time_out {
             let timeout = Duration::from_millis(ms.into());
             if timeout < limits.peer_idle_timeout_min {

@@ -1,21 +1,23 @@
 //! The sessions of an open connection: passes frames and commands to them, and coordinates transactions across them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use fe2o3_amqp_types::performatives::{Attach, Begin};
+use fe2o3_amqp_types::performatives::{Attach, Begin, Performative};
 
 use ferrymq_types::ReasonCode;
 
 use crate::api::Subject;
 use crate::session::{Session, Shared};
-use crate::transactions::{Control, unknown_transaction};
-use crate::{CommandError, Error, Event, Fault, LinkId, Outcome, Receipt};
+use crate::transactions::{Control, transaction_of, unknown_transaction};
+use crate::{CommandError, Error, Event, Fault, LinkId, Outcome, Receipt, TransactionId};
 
 const NO_SESSION: Fault = Fault::Violation("a frame names a session that has not begun");
 
 #[derive(Debug, Default)]
 pub(super) struct Sessions {
     by_channel: BTreeMap<u16, Box<Session>>,
+    /// Channels whose session we have ended with an error, until the peer ends it too (2.5.4).
+    discarding: BTreeSet<u16>,
     last_link_serial: u64,
     /// The session that had the first turn when output was last taken.
     last_resumed: u16,
@@ -37,15 +39,56 @@ impl Sessions {
         session.map_or(0, |session| session.credit(link, shared))
     }
 
+    /// Whether a frame is to be handled. One for a link that is not attached ends its session.
+    pub(super) fn admit(
+        &mut self,
+        channel: u16,
+        performative: &Performative,
+        shared: &mut Shared,
+    ) -> Result<bool, Fault> {
+        let (handle, state) = match performative {
+            Performative::Open(_) | Performative::Close(_) => return Ok(true),
+            Performative::End(_) => return Ok(!self.discarding.remove(&channel)),
+            Performative::Begin(_) | Performative::Attach(_) => (None, None),
+            Performative::Flow(it) => (it.handle.as_ref(), None),
+            Performative::Detach(it) => (Some(&it.handle), None),
+            Performative::Transfer(it) => (Some(&it.handle), it.state.as_ref()),
+            Performative::Disposition(it) => (None, it.state.as_ref()),
+        };
+        if let Some(handle) = handle.map(|it| it.0)
+            && self
+                .by_channel
+                .get(&channel)
+                .is_some_and(|it| !it.is_attached(handle))
+            && let Some(session) = self.by_channel.remove(&channel)
+        {
+            check_handle(handle, shared)?;
+            let text = format!("no link is attached with handle {handle}");
+            session.end(
+                Some(Error::new("amqp:session:unattached-handle", text)),
+                shared,
+            );
+            self.discarding.insert(channel);
+        }
+        let is_discarded = self.discarding.contains(&channel);
+        if is_discarded && let Some(transaction) = transaction_of(state) {
+            // Its coordinator may be on another session.
+            shared.transactions.work_missing(transaction);
+        }
+        Ok(!is_discarded)
+    }
+
+    pub(super) fn refuse_incomplete(&mut self, error: &Error, shared: &mut Shared) {
+        let producers = self.by_channel.values_mut().flat_map(|it| it.producers());
+        producers.for_each(|it| it.refuse_arriving(error, shared));
+    }
+
     pub(super) fn begin(
         &mut self,
         channel: u16,
         begin: &Begin,
         shared: &mut Shared,
     ) -> Result<(), Fault> {
-        if channel >= shared.limits.sessions_max {
-            return Err(Fault::Limit("the number of sessions"));
-        }
         if begin.remote_channel.is_some() || self.by_channel.contains_key(&channel) {
             return Err(Fault::Violation(
                 "a begin answers nothing, or uses the channel of another session",
@@ -60,7 +103,7 @@ impl Sessions {
         self.by_channel
             .remove(&channel)
             .ok_or(NO_SESSION)?
-            .end(shared);
+            .end(None, shared);
         Ok(())
     }
 
@@ -68,8 +111,10 @@ impl Sessions {
         &mut self,
         channel: u16,
         attach: Attach,
+        size: usize,
         shared: &mut Shared,
     ) -> Result<(), Fault> {
+        check_handle(attach.handle.0, shared)?;
         let links: usize = self.by_channel.values().map(|it| it.link_count()).sum();
         if links >= shared.limits.links_max as usize {
             return Err(Fault::Limit("the number of links"));
@@ -77,7 +122,7 @@ impl Sessions {
         self.last_link_serial = self.last_link_serial.saturating_add(1);
         let serial = self.last_link_serial;
         self.on_channel(channel)?
-            .on_attach(LinkId { channel, serial }, attach, shared)
+            .on_attach(LinkId { channel, serial }, attach, size, shared)
     }
 
     /// Lets the sessions go on that waited for room in the output. They take turns to be first.
@@ -110,6 +155,9 @@ impl Sessions {
         receipt.subject = Subject::Discharge;
         let max = shared.limits.transactions_max;
         let error = match *control {
+            Control::Declare if receipt.is_presettled() => {
+                Error::new("amqp:illegal-state", "a declare must be sent unsettled")
+            }
             Control::Declare => match shared.transactions.declare(receipt.link, max) {
                 Ok(transaction) => {
                     receipt.subject = Subject::Declare(transaction);
@@ -124,7 +172,14 @@ impl Sessions {
                 None => unknown_transaction(),
                 Some(transaction) if commit && !transaction.can_commit() => {
                     shared.events.push_back(Event::Abandoned(id));
-                    Error::from_reason(ReasonCode::BACKED_OUT, transaction.failure())
+                    let error = Error::from_reason(ReasonCode::BACKED_OUT, transaction.failure());
+                    // A commit in the middle of one of its messages also ends the control link (4.4.1).
+                    if self.is_receiving_in(id)
+                        && let Ok(session) = self.of(receipt.link)
+                    {
+                        session.fail(receipt.link, error.clone(), shared);
+                    }
+                    error
                 }
                 Some(transaction) => {
                     for (channel, delivery) in transaction.into_provisional() {
@@ -142,4 +197,19 @@ impl Sessions {
         };
         self.settle(&receipt, Outcome::Rejected(Some(error)), shared);
     }
+
+    fn is_receiving_in(&mut self, transaction: TransactionId) -> bool {
+        let mut producers = self.by_channel.values_mut().flat_map(|it| it.producers());
+        producers.any(|it| it.is_receiving_in(transaction))
+    }
+}
+
+fn check_handle(handle: u32, shared: &Shared) -> Result<(), Fault> {
+    let max = shared.limits.links_max.saturating_sub(1);
+    if handle > max {
+        return Err(Fault::Framing(format!(
+            "it has handle {handle} and the highest is {max}"
+        )));
+    }
+    Ok(())
 }

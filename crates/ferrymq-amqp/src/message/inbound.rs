@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use ferrymq_types::amqp::Id;
 use ferrymq_types::{
     CorrelationId, MessageDescriptor, MessageId, MessageType, PROPERTIES_LENGTH_MAX, Persistence,
     Priority, Properties, Property, PropertyValue, QueueManagerName, QueueName, ReasonCode,
@@ -11,12 +12,11 @@ use ferrymq_types::{
 };
 
 use super::encode::{self, Field};
-use super::ids::Id;
 use super::properties::to_property;
 use super::sections::{Parts, fields};
 use super::{
     FORMAT_AMQP, JMS_DESTINATION, JMS_REPLY_TO, JMS_TYPE, PRIORITY_DEFAULT, REMAINDER_PROPERTY,
-    Section, field, header,
+    Section, field, header, vendor,
 };
 use crate::wire::{Item, Scalar};
 use crate::{Address, Error, NodeKind};
@@ -45,12 +45,15 @@ pub struct Put {
     pub deliver_at: Option<Timestamp>,
     /// The user that the message claims to be from. Consumers see it, so refuse one that is not the connection's.
     pub user_id: Option<Bytes>,
+    /// For the log: properties that have an effect on another broker and none here, each with the form to use.
+    pub warnings: Vec<&'static str>,
 }
 
 /// Converts the payload of a delivery.
 ///
 /// # Errors
-/// What to reject it with: 2110 if it is no AMQP message, 2442 for a repeated property, 2478 if all but its body is too long.
+/// What to reject it with: 2110 if it is no AMQP message, 2442 for a repeated property, 2478 if all but its body is too long,
+/// 2298 or 2473 for another broker's property that is not supported or has an invalid value.
 pub fn to_native(payload: &Bytes, now: Timestamp) -> Result<Put, Error> {
     let parts = Parts::read(payload)
         .map_err(|problem| Error::from_reason(ReasonCode::FORMAT_ERROR, problem))?;
@@ -91,26 +94,30 @@ pub fn to_native(payload: &Bytes, now: Timestamp) -> Result<Put, Error> {
     };
     if let Some(reply_to) = address(field::REPLY_TO, JMS_REPLY_TO).filter(is_native_queue) {
         descriptor.message_type = MessageType::REQUEST;
-        descriptor.reply_to_queue = reply_to.name;
+        QueueName::from_address(&reply_to.name)
+            .short_name()
+            .clone_into(&mut descriptor.reply_to_queue);
         descriptor.reply_to_queue_manager = reply_to.queue_manager.unwrap_or_default();
     }
-    Ok(Put {
+    let mut put = Put {
         descriptor,
         data: payload.slice_ref(data),
         to: address(field::TO, JMS_DESTINATION),
-        deliver_at: positive(parts.annotation("x-opt-delivery-time"))
-            .map(Timestamp::from_millis)
-            .or(positive(parts.annotation("x-opt-delivery-delay")).map(after)),
+        deliver_at: None,
         user_id: all[field::USER_ID]
             .map(|it| payload.slice_ref(it.content()))
             .filter(|it| !it.is_empty()),
-    })
+        warnings: Vec::new(),
+    };
+    vendor::apply(&parts, now, &mut put)?;
+    Ok(put)
 }
 
 fn is_native_queue(address: &Address) -> bool {
     let queue_manager = address.queue_manager.as_deref();
     !address.kind.is_topic()
-        && address.name.parse::<QueueName>().is_ok()
+        && !address.name.is_empty()
+        && !address.name.contains(['?', ','])
         && queue_manager.is_none_or(|name| name.parse::<QueueManagerName>().is_ok())
 }
 
@@ -176,6 +183,9 @@ fn properties(
     if let Some(application) = parts.application {
         let mut kept = Vec::new();
         for (key, value) in application.value.entries() {
+            if key.content() == vendor::DELAY.as_bytes() {
+                continue;
+            }
             let property = to_property(key, value);
             if !matches!(property, Some((_, _, true))) {
                 kept.push([Field::Encoded(key.raw()), Field::Encoded(value.raw())]);

@@ -2,7 +2,8 @@
 
 use serde_json::Value;
 
-use super::ids::uuid_text;
+use ferrymq_types::amqp::uuid_text;
+
 use super::sections::Parts;
 use super::{Section, sections};
 use crate::wire::{Item, Scalar};
@@ -74,6 +75,6 @@ fn scalar(item: Item<'_>) -> Value {
         Some(Scalar::Char(c)) => c.to_string().into(),
         Some(Scalar::Uuid(bytes)) => uuid_text(bytes).into(),
         Some(Scalar::String(text) | Scalar::Symbol(text)) => text.into(),
-        Some(Scalar::Binary(_)) | None => hex::encode(item.content()).into(),
+        _ => hex::encode(item.content()).into(),
     }
 }

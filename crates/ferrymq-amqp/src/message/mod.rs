@@ -11,17 +11,17 @@
 //! | `subject`, `creation-time`, `group-id`, `group-sequence` | `mcd.Type`, `jms.Tms`, `jms.Gid`, `jms.Seq` |
 //! | `x-opt-jms-msg-type` | Also `mcd.Msd` |
 //! | Application properties | Properties of the nearest type, where the name is allowed |
+//! | The delay properties of ActiveMQ, and most `JMS_IBM_*` | Also the delivery time, and fields of the descriptor |
 //! | Whatever these do not preserve | Encoded sections in the property [`REMAINDER_PROPERTY`] |
 //!
 //! A message that comes back as AMQP has the same sections, values and types, with these exceptions:
 //!
-//! - Delivery annotations are for one hop, and are dropped. Application properties may change their order.
+//! - Delivery annotations and `AMQ_SCHEDULED_DELAY` are for one hop, and are dropped. Application properties may change their order.
 //! - There is always a header, with the backout count and the remaining time to live.
 //! - A reply queue on another queue manager becomes `queue://QMGR/NAME`.
 //! - What was changed in the stored message, such as a property or the expiry of a dead letter, is changed.
 
 mod encode;
-mod ids;
 mod inbound;
 mod json;
 mod outbound;
@@ -29,6 +29,9 @@ mod properties;
 mod sections;
 #[cfg(test)]
 mod tests;
+mod vendor;
+
+use ferrymq_types::amqp::{field, header};
 
 pub use inbound::{Put, to_native};
 pub use json::body_as_json;
@@ -47,26 +50,3 @@ const PRIORITY_DEFAULT: u64 = 4;
 const JMS_TYPE: &str = "x-opt-jms-msg-type";
 const JMS_DESTINATION: &str = "x-opt-jms-dest";
 const JMS_REPLY_TO: &str = "x-opt-jms-reply-to";
-
-/// Positions in the header section (3.2.1).
-mod header {
-    pub(super) const DURABLE: usize = 0;
-    pub(super) const PRIORITY: usize = 1;
-    pub(super) const TTL: usize = 2;
-    pub(super) const COUNT: usize = 5;
-}
-
-/// Positions in the properties section (3.2.4).
-mod field {
-    pub(super) const MESSAGE_ID: usize = 0;
-    pub(super) const USER_ID: usize = 1;
-    pub(super) const TO: usize = 2;
-    pub(super) const SUBJECT: usize = 3;
-    pub(super) const REPLY_TO: usize = 4;
-    pub(super) const CORRELATION_ID: usize = 5;
-    pub(super) const EXPIRY_TIME: usize = 8;
-    pub(super) const CREATION_TIME: usize = 9;
-    pub(super) const GROUP_ID: usize = 10;
-    pub(super) const GROUP_SEQUENCE: usize = 11;
-    pub(super) const COUNT: usize = 13;
-}

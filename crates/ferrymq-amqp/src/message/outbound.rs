@@ -2,28 +2,23 @@
 
 use bytes::Bytes;
 
+use ferrymq_types::amqp::{
+    DEAD_LETTER_PREFIX, Id, JmsView, PROVIDER_PROPERTIES, is_application_name,
+};
 use ferrymq_types::{
-    DeadLetterHeader, Message, MessageDescriptor, PRIORITY_MAX, Persistence, PropertyValue,
-    Timestamp,
+    DeadLetterHeader, Message, MessageDescriptor, PRIORITY_MAX, Persistence, Timestamp,
 };
 
 use super::encode::{self, Field};
-use super::ids::Id;
-use super::properties::{is_application_name, to_property, to_scalar};
+use super::properties::{to_property, to_scalar};
 use super::sections::{Parts, fields};
-use super::{
-    FORMAT_AMQP, JMS_REPLY_TO, JMS_TYPE, PRIORITY_DEFAULT, REMAINDER_PROPERTY, Section, field,
-    header,
-};
+use super::{FORMAT_AMQP, JMS_REPLY_TO, JMS_TYPE, PRIORITY_DEFAULT, Section, field, header};
 use crate::wire::{Item, Scalar};
 use crate::{Address, Payload};
 
 /// Values of `x-opt-jms-msg-type`.
 const BYTES_MESSAGE: i8 = 3;
 const TEXT_MESSAGE: i8 = 5;
-
-/// What the names of a dead letter's properties begin with. JMS reserves `JMS_` and a vendor's name for this.
-const DEAD_LETTER_PREFIX: &str = "JMS_FerryMQ_DeadLetter";
 
 /// The circumstances in which a message is sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,6 +30,12 @@ pub struct Delivery<'a> {
     pub backout_count: u32,
     /// The time of day.
     pub now: Timestamp,
+    /// The consumer uses JMS. It gets the sender, group and format of a native message.
+    pub is_jms: bool,
+    /// The topic of a publication, for a subscriber.
+    pub topic: Option<&'a str>,
+    /// The request's id, in the notation of `jms.Cid`, that a native reply's `CorrelId` was made from.
+    pub correlation_id: Option<&'a str>,
 }
 
 impl<'a> Delivery<'a> {
@@ -45,6 +46,9 @@ impl<'a> Delivery<'a> {
             queue_manager,
             backout_count,
             now,
+            is_jms: false,
+            topic: None,
+            correlation_id: None,
         }
     }
 }
@@ -65,17 +69,17 @@ pub fn to_amqp(message: &Message, delivery: &Delivery<'_>) -> Payload {
             descriptor.coded_character_set_id,
         ),
     };
+    let view = JmsView::new(descriptor);
     let is_text = format == MessageDescriptor::FORMAT_STRING
         && character_set == MessageDescriptor::CCSID_UTF8
+        && !view.is_bytes_message()
         && str::from_utf8(&data).is_ok();
     let is_encoded =
         format == FORMAT_AMQP && Parts::read(&data).is_ok_and(|it| it.body.len() == data.len());
-    let remainder = match descriptor.properties.get(REMAINDER_PROPERTY) {
-        Some(PropertyValue::Bytes(bytes)) => Parts::read(bytes).ok(),
-        _ => None,
-    };
+    let remainder = view.remainder().and_then(|it| Parts::read(it).ok());
     let source = Source {
         descriptor,
+        view,
         delivery,
         is_native: remainder.is_none(),
         remainder: remainder.unwrap_or_default(),
@@ -121,6 +125,7 @@ fn without_dead_letter_header(message: &Message) -> (Option<DeadLetterHeader>, B
 /// What the sections in front of the body are made from.
 struct Source<'a> {
     descriptor: &'a MessageDescriptor,
+    view: JmsView<'a>,
     delivery: &'a Delivery<'a>,
     /// It was not put as AMQP.
     is_native: bool,
@@ -130,13 +135,6 @@ struct Source<'a> {
 impl<'a> Source<'a> {
     fn property(&self, name: &str) -> Option<Scalar<'a>> {
         self.descriptor.properties.get(name).map(to_scalar)
-    }
-
-    fn text(&self, name: &str) -> Option<&'a str> {
-        match self.property(name) {
-            Some(Scalar::String(text)) => Some(text),
-            _ => None,
-        }
     }
 
     fn header(&self, out: &mut Vec<u8>) {
@@ -189,7 +187,7 @@ impl<'a> Source<'a> {
     }
 
     fn reply_to(&self) -> Option<String> {
-        let stated = self.text("jms.Rto");
+        let stated = self.view.reply_to();
         let queue = &self.descriptor.reply_to_queue;
         let queue_manager = &self.descriptor.reply_to_queue_manager;
         let is_remote = !queue_manager.is_empty() && queue_manager != self.delivery.queue_manager;
@@ -203,13 +201,25 @@ impl<'a> Source<'a> {
     fn properties(&self, out: &mut Vec<u8>) {
         let descriptor = self.descriptor;
         let was = fields::<{ field::COUNT }>(self.remainder.properties);
-        let id = |name, native: &[u8; 24]| {
+        let id = |stated: Option<&'a str>, native: &[u8; 24]| {
             let is_set = self.is_native && *native != [0; 24];
-            let stated = self.text(name).map(Id::from_text);
-            stated.or_else(|| is_set.then(|| Id::Binary(native.to_vec())))
+            stated
+                .map(Id::from_text)
+                .or_else(|| is_set.then(|| Id::Binary(native.to_vec())))
         };
-        let message_id = id("jms.Mid", descriptor.message_id.as_bytes());
-        let correlation_id = id("jms.Cid", descriptor.correlation_id.as_bytes());
+        let message_id = id(self.view.message_id(), descriptor.message_id.as_bytes());
+        let correlation_id = self.view.correlation_id().or(self.delivery.correlation_id);
+        let correlation_id = id(correlation_id, descriptor.correlation_id.as_bytes());
+        let is_jms = self.delivery.is_jms;
+        let group = (is_jms && !descriptor.group_id.is_none())
+            .then(|| format!("ID:{}", hex::encode(descriptor.group_id.as_bytes())));
+        // Other clients would send it again with a forwarded message, which is then refused.
+        let user = Some(descriptor.user_identifier.as_bytes())
+            .filter(|it| is_jms && self.is_native && !it.is_empty());
+        let topic = self
+            .delivery
+            .topic
+            .filter(|_| was[field::TO].is_none() && (is_jms || self.is_native));
         let reply_to = self.reply_to();
         let string = |text| Field::Scalar(Scalar::String(text));
         let time = |at: Timestamp| {
@@ -217,35 +227,45 @@ impl<'a> Source<'a> {
                 at.as_millis().try_into().unwrap_or(i64::MAX),
             ))
         };
-        let created = match self.property("jms.Tms") {
-            Some(Scalar::Long(ms)) => Some(Field::Scalar(Scalar::Timestamp(ms))),
-            _ => self.is_native.then(|| time(descriptor.put_time)),
+        let created = match self.view.timestamp() {
+            Some(ms) => Some(Field::Scalar(Scalar::Timestamp(ms))),
+            None => self.is_native.then(|| time(descriptor.put_time)),
         };
         let sequence = match self.property("jms.Seq") {
             Some(Scalar::Int(n)) => Some(Field::Uint(n.cast_unsigned())),
-            _ => None,
+            _ => (is_jms && descriptor.is_in_group())
+                .then_some(Field::Uint(descriptor.message_sequence_number)),
         };
 
         let mut fields = was.map(|item| Some(Field::Encoded(item?.raw())));
         for (position, value) in [
-            (field::MESSAGE_ID, message_id.as_ref().map(Id::to_field)),
+            (
+                field::MESSAGE_ID,
+                message_id.as_ref().map(|it| Field::Scalar(it.to_scalar())),
+            ),
             (
                 field::CORRELATION_ID,
-                correlation_id.as_ref().map(Id::to_field),
+                correlation_id
+                    .as_ref()
+                    .map(|it| Field::Scalar(it.to_scalar())),
             ),
-            (field::SUBJECT, self.text("mcd.Type").map(string)),
+            (field::USER_ID, user.map(Scalar::Binary).map(Field::Scalar)),
+            (field::TO, topic.map(string)),
+            (field::SUBJECT, self.view.text("mcd.Type").map(string)),
             (field::REPLY_TO, reply_to.as_deref().map(string)),
             (field::CREATION_TIME, created),
-            (field::GROUP_ID, self.text("jms.Gid").map(string)),
+            (
+                field::GROUP_ID,
+                self.view.text("jms.Gid").or(group.as_deref()).map(string),
+            ),
             (field::GROUP_SEQUENCE, sequence),
         ] {
             fields[position] = value.or(fields[position]);
         }
-        // Qpid JMS drops a message whose expiry time has passed, even a dead letter that expires no more.
         let stated = was[field::EXPIRY_TIME]
             .and_then(Item::number)
             .filter(|ms| *ms > 0);
-        let is_stale = |ms| descriptor.expires_at.is_none() || ms <= self.delivery.now.as_millis();
+        let is_stale = |ms| self.view.is_expiry_stale(ms, self.delivery.now);
         if self.is_native || stated.is_some_and(is_stale) {
             fields[field::EXPIRY_TIME] = descriptor.expires_at.map(time);
         }
@@ -257,6 +277,11 @@ impl<'a> Source<'a> {
     fn application_properties(&self, dead_letter: Option<&DeadLetterHeader>, out: &mut Vec<u8>) {
         let native = &self.descriptor.properties;
         let death = self.death(dead_letter);
+        let mut provided = Vec::new();
+        if self.is_native && self.delivery.is_jms {
+            let all = PROVIDER_PROPERTIES.iter();
+            provided.extend(all.filter_map(|(name, read)| Some((*name, read(self.descriptor)?))));
+        }
         let mut entries = Vec::new();
         let mut in_original_type = Vec::new();
         for (key, value) in self
@@ -282,6 +307,11 @@ impl<'a> Source<'a> {
             .filter(|it| is_application_name(&it.name))
             .filter(|it| in_original_type.binary_search(&it.name.as_str()).is_err())
             .map(|it| (it.name.as_str(), to_scalar(&it.value)))
+            .chain(
+                provided
+                    .iter()
+                    .map(|(name, value)| (*name, to_scalar(value))),
+            )
             .chain(death.iter().map(|(name, value)| (name.as_str(), *value)));
         entries
             .extend(others.map(|(name, value)| [Scalar::String(name), value].map(Field::Scalar)));

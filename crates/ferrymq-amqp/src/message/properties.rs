@@ -2,16 +2,10 @@
 
 use bytes::Bytes;
 
-use ferrymq_types::{Properties, PropertyValue};
+use ferrymq_types::PropertyValue;
+use ferrymq_types::amqp::{is_native_name, uuid_text};
 
-use super::ids::uuid_text;
 use crate::wire::{Item, Scalar};
-
-/// Whether a native property of this name is an application property, and not a header field under another name.
-pub(super) fn is_application_name(name: &str) -> bool {
-    let reserved = ["JMS", "jms.", "mcd.", "mqext.", "mqps."];
-    !reserved.iter().any(|prefix| name.starts_with(prefix))
-}
 
 /// The native property for an application property, and whether its type is the same.
 ///
@@ -23,7 +17,7 @@ pub(super) fn to_property<'a>(
     let Scalar::String(name) = key.scalar()? else {
         return None;
     };
-    if !is_application_name(name) || Properties::explain_names([name]).is_some() {
+    if !is_native_name(name) {
         return None;
     }
     let (value, is_exact) = match value.scalar()? {
@@ -42,6 +36,7 @@ pub(super) fn to_property<'a>(
         Scalar::Char(c) => (PropertyValue::String(c.into()), false),
         Scalar::Uuid(bytes) => (PropertyValue::String(uuid_text(bytes)), false),
         Scalar::Symbol(text) => (PropertyValue::String(text.to_owned()), false),
+        _ => return None,
     };
     Some((name, value, is_exact))
 }

@@ -1,5 +1,8 @@
 //! The mapping, checked against the codec's reading of the same bytes.
 
+mod selectors;
+mod vendor;
+
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
@@ -469,6 +472,8 @@ fn any_message() -> impl Strategy<Value = Sections> {
             "jms.Cid",
             "mqext.amqp",
             "mqx",
+            "JMSXAppID",
+            "Body",
         ][..],
     );
     let application = btree_map(names.prop_map(Value::from), scalar(), 0..6).prop_map(to_map);

@@ -5,10 +5,11 @@ use fe2o3_amqp_types::messaging::DeliveryState;
 use fe2o3_amqp_types::performatives::Transfer;
 use fe2o3_amqp_types::transaction::Declared;
 
-use super::producer::transaction_of;
 use super::{Session, Shared, delivery_state};
 use crate::api::Subject;
-use crate::transactions::{Control, coordinator_outcome, unknown_transaction};
+use crate::transactions::{
+    Control, UNKNOWN_ID, coordinator_outcome, transaction_of, unknown_transaction,
+};
 use crate::{Error, Event, Fault, LinkId, Outcome, Receipt};
 
 impl Session {
@@ -23,7 +24,7 @@ impl Session {
         let (id, link) = self.by_handle(transfer.handle.0)?;
         if link.has_sent_detach() {
             // It was sent before the peer saw our detach.
-            if let Some(transaction) = transaction_of(transfer) {
+            if let Some(transaction) = transaction_of(transfer.state.as_ref()) {
                 shared.transactions.work_missing(transaction);
             }
             return Ok(None);
@@ -31,7 +32,7 @@ impl Session {
         let is_coordinator = link.is_coordinator();
         let producer = link.producer();
         let producer = producer.ok_or(Fault::Violation("a consumer sent a transfer"))?;
-        let arrival = match producer.transfer(transfer, payload, shared) {
+        let mut arrival = match producer.transfer(transfer, payload, shared) {
             Ok(Some(arrival)) => arrival,
             Ok(None) => {
                 self.replenish(id, shared);
@@ -42,20 +43,27 @@ impl Session {
                 return Ok(None);
             }
         };
-        let (transaction, is_standard_format) = (arrival.transaction, arrival.is_standard_format);
+        let (transaction, tag, refusal) = (
+            arrival.transaction,
+            arrival.tag.take(),
+            arrival.refusal.take(),
+        );
         let delivery_id = (!arrival.is_settled).then_some(arrival.id);
+        let is_best_effort = arrival.is_best_effort;
         let payload = arrival.into_payload();
         shared.unanswered_bytes = shared.unanswered_bytes.saturating_add(payload.len());
         let receipt = Receipt {
             link: id,
             delivery_id,
+            tag,
+            is_best_effort,
             size: payload.len(),
             subject: Subject::Put(transaction),
         };
-        let error = if !is_standard_format {
-            Error::new("amqp:not-implemented", "only message format 0 is supported")
-        } else if transaction.is_some_and(|it| !shared.transactions.is_open(it)) {
+        let error = if transaction.is_some_and(|it| !shared.transactions.is_open(it)) {
             unknown_transaction()
+        } else if let Some(refusal) = refusal {
+            refusal
         } else if is_coordinator {
             match Control::read(&payload) {
                 Ok(control) => return Ok(Some((control, receipt))),
@@ -70,10 +78,6 @@ impl Session {
             });
             return Ok(None);
         };
-        if delivery_id.is_none() {
-            // Only a detach tells a producer that expects no answer.
-            self.fail(id, error.clone(), shared);
-        }
         let outcome = Outcome::Rejected(Some(error));
         shared.account(&receipt, &outcome);
         self.answer(&receipt, outcome, shared);
@@ -81,11 +85,29 @@ impl Session {
     }
 
     /// Tells the peer the answer, if its link still exists. [`Shared::account`] must come first.
-    pub(crate) fn answer(&mut self, receipt: &Receipt, outcome: Outcome, shared: &mut Shared) {
+    pub(crate) fn answer(&mut self, receipt: &Receipt, mut outcome: Outcome, shared: &mut Shared) {
         let link = self.links.get_mut(&receipt.link);
         let Some(link) = link.filter(|link| !link.has_sent_detach()) else {
             return;
         };
+        if let (Outcome::Rejected(error), Some(producer)) = (&mut outcome, link.producer()) {
+            if let (Some(error), Some(tag)) = (error.as_mut(), &receipt.tag) {
+                error.add_delivery_tag(tag);
+            }
+            if receipt.is_presettled() || !producer.takes_rejections() {
+                let unexplained =
+                    || Error::new("amqp:precondition-failed", "the message was refused");
+                let error = error.take().unwrap_or_else(unexplained);
+                match (receipt.is_presettled(), receipt.subject) {
+                    // Its commit reports the error.
+                    (true, Subject::Put(Some(_))) if error.condition() != UNKNOWN_ID => {}
+                    (true, Subject::Put(None)) if receipt.is_best_effort && error.is_passing() => {
+                        shared.events.push_back(Event::Discarded(error));
+                    }
+                    (_, _) => return self.fail(receipt.link, error, shared),
+                }
+            }
+        }
         if let Some(delivery_id) = receipt.delivery_id {
             let (role, state) = match receipt.subject {
                 Subject::Declare(id) if outcome == Outcome::Accepted => {

@@ -6,6 +6,7 @@ use fe2o3_amqp_types::performatives::{Attach, Detach};
 use fe2o3_amqp_types::transaction::{Coordinator, TxnCapability};
 use serde_amqp::primitives::Array;
 
+use super::Shared;
 use super::consumer::Consumer;
 use super::producer::Producer;
 use crate::terminus::{SHARED_SUBSCRIPTIONS, has};
@@ -27,6 +28,8 @@ pub(super) struct Link {
     is_coordinator: bool,
     /// The peer's `attach`, until it is answered.
     request: Option<Box<Attach>>,
+    /// Its size while it waits for the owner.
+    unanswered_bytes: usize,
     /// The `closed` flag of the peer's `detach`.
     peer_detach: Option<bool>,
     has_sent_detach: bool,
@@ -35,9 +38,7 @@ pub(super) struct Link {
 impl Link {
     pub(super) fn new(id: LinkId, handle: u32, attach: Attach) -> Self {
         let side = match attach.role {
-            Role::Sender => {
-                Side::Producer(Producer::new(attach.initial_delivery_count.unwrap_or(0)))
-            }
+            Role::Sender => Side::Producer(Producer::new(&attach)),
             Role::Receiver => Side::Consumer(Consumer::new(&attach)),
         };
         let target = attach.target.as_deref();
@@ -48,6 +49,7 @@ impl Link {
             is_coordinator: attach.role == Role::Sender
                 && matches!(target, Some(TargetArchetype::Coordinator(_))),
             request: Some(Box::new(attach)),
+            unanswered_bytes: 0,
             peer_detach: None,
             has_sent_detach: false,
         }
@@ -103,6 +105,14 @@ impl Link {
         }
     }
 
+    pub(super) const fn set_unanswered_bytes(&mut self, size: usize, shared: &mut Shared) {
+        let others = shared
+            .unanswered_bytes
+            .saturating_sub(self.unanswered_bytes);
+        shared.unanswered_bytes = others.saturating_add(size);
+        self.unanswered_bytes = size;
+    }
+
     pub(super) fn accept(
         &mut self,
         terminus: Terminus,
@@ -113,7 +123,8 @@ impl Link {
             return;
         };
         if let Side::Producer(producer) = &mut self.side {
-            producer.set_message_size_max(message_size_max);
+            let is_anonymous = terminus.address.is_none() && !self.is_coordinator;
+            producer.accept(message_size_max, is_anonymous);
             attach.max_message_size = Some(message_size_max.into());
             attach.target = Some(Box::new(if self.is_coordinator {
                 let capabilities = Some(Array(vec![

@@ -12,9 +12,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use fe2o3_amqp_types::messaging::{self as codec, DeliveryState};
 use fe2o3_amqp_types::performatives::{Attach, Begin, Detach, End, Flow};
 use fe2o3_amqp_types::transaction::TransactionalState;
+use serde_amqp::Value;
 
 use self::link::Link;
 use self::outgoing::{Sending, Unsettled};
+use self::producer::Producer;
 use self::window::Window;
 use crate::transactions::{CONTROL_SIZE_MAX, Transactions};
 use crate::wire::Writer;
@@ -72,27 +74,37 @@ impl Session {
         self.links.len()
     }
 
-    pub(crate) fn end(mut self, shared: &mut Shared) {
+    pub(crate) fn is_attached(&self, handle: u32) -> bool {
+        self.handles.contains_key(&handle)
+    }
+
+    pub(crate) fn producers(&mut self) -> impl Iterator<Item = &mut Producer> {
+        self.links.values_mut().filter_map(|link| link.producer())
+    }
+
+    /// Answers the peer's `end`, or ends the session with an error.
+    pub(crate) fn end(mut self, error: Option<Error>, shared: &mut Shared) {
+        let ending = error
+            .clone()
+            .map_or(LinkEnding::SessionEnded, LinkEnding::Failed);
         while let Some((id, mut link)) = self.links.pop_first() {
             if !link.is_detaching() {
-                self.stop(id, &mut link, Some(LinkEnding::SessionEnded), shared);
+                self.stop(id, &mut link, Some(ending.clone()), shared);
             }
         }
-        shared
-            .writer
-            .frame(self.window.channel(), &End { error: None });
+        let error = error.map(Error::into_wire);
+        shared.writer.frame(self.window.channel(), &End { error });
     }
 
     pub(crate) fn on_attach(
         &mut self,
         id: LinkId,
         attach: Attach,
+        size: usize,
         shared: &mut Shared,
     ) -> Result<(), Fault> {
         if self.handles.insert(attach.handle.0, id).is_some() {
-            return Err(Fault::Violation(
-                "an attach uses the handle of another link",
-            ));
+            return Err(Fault::HandleInUse);
         }
         // Without a free one, the handles in use are those below the number of links.
         let next = u32::try_from(self.links.len()).unwrap_or(u32::MAX);
@@ -103,15 +115,17 @@ impl Session {
         let is_transacted = self.links.values().any(|link| link.is_coordinator());
         let request = AttachRequest::from_wire(id, &attach, is_transacted);
         let mut link = Box::new(Link::new(id, handle, attach));
-        if link.is_coordinator() {
-            link.accept(Terminus::default(), CONTROL_SIZE_MAX, &mut shared.writer);
-        } else if let Some(request) = request {
-            shared
-                .events
-                .push_back(Event::AttachRequested(Box::new(request)));
-        } else {
-            let error = Error::new("amqp:invalid-field", "the selector is not a string");
-            link.detach(Some(error), &mut shared.writer);
+        match request {
+            Err(error) => link.detach(Some(error), &mut shared.writer),
+            Ok(_) if link.is_coordinator() => {
+                link.accept(Terminus::default(), CONTROL_SIZE_MAX, &mut shared.writer);
+            }
+            Ok(request) => {
+                link.set_unanswered_bytes(size, shared);
+                shared
+                    .events
+                    .push_back(Event::AttachRequested(Box::new(request)));
+            }
         }
         self.links.insert(id, link);
         self.replenish(id, shared);
@@ -127,6 +141,7 @@ impl Session {
     ) -> Result<(), CommandError> {
         let link = self.links.get_mut(&id).filter(|link| link.is_requested());
         let link = link.ok_or(CommandError::Unexpected)?;
+        link.set_unanswered_bytes(0, shared);
         link.accept(terminus, message_size_max, &mut shared.writer);
         self.replenish(id, shared);
         // A consumer may have sent its credit without waiting for our answer.
@@ -140,7 +155,11 @@ impl Session {
         if let Some(handle) = &flow.handle {
             let (id, link) = self.by_handle(handle.0)?;
             let (handle, is_active) = (link.handle(), link.is_active());
-            if let Some(consumer) = link.consumer_mut() {
+            let acquires = flow.properties.as_ref().and_then(|it| it.get("txn-id"));
+            if acquires.is_some_and(|id| *id != Value::Null) {
+                let text = "transactional acquisition is not supported; name the transaction in the disposition";
+                self.fail(id, Error::new("amqp:not-implemented", text), shared);
+            } else if let Some(consumer) = link.consumer_mut() {
                 consumer.update(flow);
                 self.write_due_flow(id, shared);
                 shared.events.extend(self.credit_event(id, shared));
@@ -191,10 +210,12 @@ impl Session {
     }
 
     /// Detaches a link because of what the peer sent on it.
-    fn fail(&mut self, id: LinkId, error: Error, shared: &mut Shared) {
+    pub(crate) fn fail(&mut self, id: LinkId, error: Error, shared: &mut Shared) {
         let ending = LinkEnding::Failed(error.clone());
         self.wind_down(id, Some(ending), shared, |link, writer| {
-            link.detach(Some(error), writer);
+            if !link.has_sent_detach() {
+                link.detach(Some(error), writer);
+            }
         });
     }
 
@@ -228,6 +249,7 @@ impl Session {
         ending: Option<LinkEnding>,
         shared: &mut Shared,
     ) {
+        link.set_unanswered_bytes(0, shared);
         if link.is_coordinator() {
             let abandoned = shared.transactions.abandon(id);
             shared.events.extend(abandoned.map(Event::Abandoned));

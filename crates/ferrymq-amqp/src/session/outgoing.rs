@@ -6,6 +6,7 @@ use fe2o3_amqp_types::performatives::{Disposition, Transfer};
 
 use super::{Session, Shared, delivery_state};
 use crate::api::Subject;
+use crate::transactions::unknown_transaction;
 use crate::{CommandError, Event, LinkId, Outcome, Payload, Receipt, TransactionId};
 
 /// A message of which some frames have not been written.
@@ -192,7 +193,7 @@ impl Session {
     /// Ids that are not unsettled are skipped: Qpid JMS releases its prefetch after it has detached.
     pub(crate) fn on_disposition(&mut self, disposition: Disposition, shared: &mut Shared) {
         let (transaction, outcome) = disposition.state.map_or((None, None), read_state);
-        if disposition.role == Role::Sender || (outcome.is_none() && !disposition.settled) {
+        if disposition.role == Role::Sender {
             return;
         }
         let (first, last) = (
@@ -213,6 +214,12 @@ impl Session {
         } else {
             return;
         };
+        if let Some(unknown) = transaction.filter(|it| !shared.transactions.is_open(*it)) {
+            self.refuse_transaction(&ids, unknown, shared);
+        }
+        if outcome.is_none() && !disposition.settled {
+            return;
+        }
         if let Some(transaction) = transaction.filter(|_| ids.is_empty()) {
             // The message has gone back to its queue, so the transaction cannot consume it.
             shared.transactions.work_missing(transaction);
@@ -226,6 +233,21 @@ impl Session {
         freed.dedup();
         for link in freed {
             self.report_usable_credit(link, shared);
+        }
+    }
+
+    /// Detaches the links of deliveries that name a transaction which is not open. A delivery may still repeat the one in which it
+    /// got its outcome, as Proton does when it settles after a rollback.
+    fn refuse_transaction(&mut self, ids: &[u32], unknown: TransactionId, shared: &mut Shared) {
+        for id in ids {
+            if let Some(delivery) = self.unsettled.get(id)
+                && delivery
+                    .provisional
+                    .as_ref()
+                    .is_none_or(|it| it.0 != unknown)
+            {
+                self.fail(delivery.link, unknown_transaction(), shared);
+            }
         }
     }
 
@@ -259,11 +281,19 @@ impl Session {
         let earlier = delivery.provisional.take().map(|it| (Some(it.0), it.1));
         if let Some((Some(transaction), _)) = earlier {
             shared.transactions.remove_provisional(transaction, key);
+            if decision
+                .as_ref()
+                .is_some_and(|it| it.0 != Some(transaction))
+            {
+                // Its commit could no longer apply the earlier outcome.
+                shared.transactions.work_missing(transaction);
+            }
         }
         let (transaction, outcome) = match decision.or(earlier) {
             // The outcome ended with its transaction.
             Some((Some(transaction), _)) if !shared.transactions.is_open(transaction) => {
                 if !is_settled {
+                    delivery.provisional = Some(Box::new((transaction, Outcome::Released)));
                     return None;
                 }
                 (None, Some(Outcome::Released))
@@ -297,6 +327,8 @@ impl Session {
             receipt: (!is_settled).then_some(Receipt {
                 link,
                 delivery_id: Some(id),
+                tag: None,
+                is_best_effort: false,
                 size: 0,
                 subject: Subject::Confirmation,
             }),

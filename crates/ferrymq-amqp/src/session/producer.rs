@@ -1,27 +1,42 @@
 //! A link on which the peer sends: its credit, and the message that is arriving (2.6.7, 2.6.14).
 
 use bytes::Bytes;
-use fe2o3_amqp_types::messaging::DeliveryState;
-use fe2o3_amqp_types::performatives::Transfer;
+use fe2o3_amqp_types::performatives::{Attach, Transfer};
 
 use ferrymq_types::ReasonCode;
 
 use super::Shared;
 use super::window::LinkFlow;
+use crate::message::{Section, sections};
+use crate::terminus::has;
+use crate::transactions::transaction_of;
+use crate::wire::{Item, Scalar};
 use crate::{Error, TransactionId};
+
+/// Bytes of a delivery tag (2.8.7). A longer one is not kept.
+const TAG_LENGTH_MAX: usize = 32;
 
 /// A delivery, as its frames describe it.
 #[derive(Debug)]
 pub(super) struct Arrival {
     pub(super) id: u32,
     pub(super) is_settled: bool,
+    pub(super) is_best_effort: bool,
     pub(super) transaction: Option<TransactionId>,
-    /// Format 0 is the only one that the standard defines.
-    pub(super) is_standard_format: bool,
+    /// Kept only for an anonymous producer.
+    pub(super) tag: Option<Box<[u8]>>,
+    /// Why it will be rejected. Its bytes are discarded.
+    pub(super) refusal: Option<Error>,
+    is_resumed: bool,
     bytes: Vec<u8>,
 }
 
 impl Arrival {
+    fn refuse(&mut self, error: Error) {
+        self.refusal.get_or_insert(error);
+        self.bytes = Vec::new();
+    }
+
     /// Holds no spare capacity, because a queue may keep it for long.
     pub(super) fn into_payload(self) -> Bytes {
         self.bytes.into_boxed_slice().into()
@@ -29,28 +44,53 @@ impl Arrival {
 }
 
 #[derive(Debug)]
-pub(super) struct Producer {
+pub(crate) struct Producer {
     delivery_count: u32,
     credit: u32,
     /// Deliveries that have arrived and have not been answered.
     unanswered: u32,
     message_size_max: u32,
+    is_anonymous: bool,
+    takes_rejections: bool,
     arriving: Option<Arrival>,
 }
 
 impl Producer {
-    pub(super) const fn new(delivery_count: u32) -> Self {
+    pub(super) fn new(attach: &Attach) -> Self {
+        let outcomes = attach.source.as_ref().and_then(|it| it.outcomes.as_ref());
         Self {
-            delivery_count,
+            delivery_count: attach.initial_delivery_count.unwrap_or(0),
             credit: 0,
             unanswered: 0,
             message_size_max: 0,
+            is_anonymous: false,
+            // Proton, rhea and the controller of Qpid JMS list no outcomes, and expect rejections.
+            takes_rejections: outcomes.is_none_or(|it| it.is_empty())
+                || has(outcomes, "amqp:rejected:list"),
             arriving: None,
         }
     }
 
-    pub(super) const fn set_message_size_max(&mut self, size: u32) {
-        self.message_size_max = size;
+    pub(super) const fn accept(&mut self, message_size_max: u32, is_anonymous: bool) {
+        self.message_size_max = message_size_max;
+        self.is_anonymous = is_anonymous;
+    }
+
+    pub(super) const fn takes_rejections(&self) -> bool {
+        self.takes_rejections
+    }
+
+    pub(crate) fn is_receiving_in(&self, transaction: TransactionId) -> bool {
+        self.arriving
+            .as_ref()
+            .is_some_and(|it| it.transaction == Some(transaction))
+    }
+
+    pub(crate) fn refuse_arriving(&mut self, error: &Error, shared: &mut Shared) {
+        if let Some(mut arrival) = self.take_arriving(shared) {
+            arrival.refuse(error.clone());
+            self.arriving = Some(arrival);
+        }
     }
 
     pub(super) const fn flow(&self, handle: u32) -> LinkFlow {
@@ -86,13 +126,20 @@ impl Producer {
     ) -> Result<Option<Arrival>, Error> {
         let earlier = self.take_arriving(shared);
         let mut transaction = earlier.as_ref().and_then(|it| it.transaction);
-        if transaction.is_none() {
-            transaction =
-                transaction_of(transfer).inspect(|id| shared.transactions.work_missing(*id));
+        if let Some(named) =
+            transaction_of(transfer.state.as_ref()).filter(|id| Some(*id) != transaction)
+        {
+            shared.transactions.work_missing(named);
+            if transaction.replace(named).is_some() {
+                return Err(Error::new(
+                    "amqp:not-allowed",
+                    "the frames of a delivery name different transactions",
+                ));
+            }
         }
         let mut arrival = match earlier {
             Some(earlier) => earlier,
-            None => self.begin(transfer)?,
+            None => self.begin(transfer, payload)?,
         };
         if transfer.delivery_id.is_some_and(|id| id != arrival.id) {
             return Err(Error::new(
@@ -103,12 +150,20 @@ impl Producer {
         arrival.transaction = transaction;
         arrival.is_settled |= transfer.settled == Some(true);
         if !transfer.aborted {
-            self.check_size(arrival.bytes.len(), transfer, payload, shared)?;
-            arrival.bytes.extend_from_slice(payload);
+            if arrival.refusal.is_none() {
+                match self.check_size(arrival.bytes.len(), transfer, payload, shared) {
+                    Ok(()) => arrival.bytes.extend_from_slice(payload),
+                    Err(error) => arrival.refuse(error),
+                }
+            }
             if transfer.more {
                 shared.incomplete_bytes =
                     shared.incomplete_bytes.saturating_add(arrival.bytes.len());
                 self.arriving = Some(arrival);
+                return Ok(None);
+            }
+            if arrival.is_resumed {
+                // We keep no deliveries of earlier links, and may have stored this one already (2.6.13).
                 return Ok(None);
             }
             self.unanswered = self.unanswered.saturating_add(1);
@@ -125,9 +180,12 @@ impl Producer {
         Some(arrival)
     }
 
-    fn begin(&mut self, transfer: &Transfer) -> Result<Arrival, Error> {
-        let Some(id) = transfer.delivery_id else {
-            return Err(Error::new("amqp:invalid-field", "a delivery has no id"));
+    fn begin(&mut self, transfer: &Transfer, payload: &[u8]) -> Result<Arrival, Error> {
+        let (Some(id), Some(tag)) = (transfer.delivery_id, &transfer.delivery_tag) else {
+            return Err(Error::new(
+                "amqp:invalid-field",
+                "the first transfer of a delivery needs a delivery-id and a delivery-tag",
+            ));
         };
         self.credit = self.credit.checked_sub(1).ok_or_else(|| {
             Error::new(
@@ -139,8 +197,12 @@ impl Producer {
         Ok(Arrival {
             id,
             is_settled: false,
+            is_best_effort: transfer.settled == Some(true) && !is_durable(payload),
             transaction: None,
-            is_standard_format: transfer.message_format.unwrap_or(0) == 0,
+            tag: (self.is_anonymous && tag.len() <= TAG_LENGTH_MAX).then(|| tag.as_slice().into()),
+            refusal: (transfer.message_format.unwrap_or(0) != 0)
+                .then(|| Error::new("amqp:not-implemented", "only message format 0 is supported")),
+            is_resumed: transfer.resume,
             bytes: Vec::new(),
         })
     }
@@ -154,7 +216,9 @@ impl Producer {
     ) -> Result<(), Error> {
         let (size, max) = (before.saturating_add(payload.len()), self.message_size_max);
         if size > max as usize {
-            let detail = format!("the message is longer than {max} bytes");
+            let detail = format!(
+                "the message is longer than {max} bytes; split it, or raise MAXMSGL and storage.max_message"
+            );
             return Err(Error::from_reason(
                 ReasonCode::MSG_TOO_BIG_FOR_CHANNEL,
                 &detail,
@@ -172,10 +236,10 @@ impl Producer {
     }
 }
 
-pub(super) fn transaction_of(transfer: &Transfer) -> Option<TransactionId> {
-    if let Some(DeliveryState::TransactionalState(state)) = &transfer.state {
-        Some(TransactionId::from_wire(&state.txn_id))
-    } else {
-        None
-    }
+/// Reads the header at the start of a message.
+fn is_durable(start: &[u8]) -> bool {
+    let first = sections(start).next().and_then(Result::ok);
+    let header = first.filter(|part| part.section == Section::Header);
+    let durable = header.and_then(|part| part.value.elements()?.next());
+    durable.and_then(Item::scalar) == Some(Scalar::Boolean(true))
 }

@@ -60,6 +60,7 @@ impl Window {
     }
 
     pub(super) fn update(&mut self, flow: &Flow) {
+        self.next_incoming_id = flow.next_outgoing_id;
         let seen = flow.next_incoming_id.unwrap_or(0);
         let in_flight = self.next_outgoing_id.wrapping_sub(seen);
         self.room = flow.incoming_window.saturating_sub(in_flight);

@@ -267,3 +267,27 @@ fn a_presettled_consumer_gets_settled_messages_up_to_its_size_limit() {
     assert_eq!(transfer.settled, Some(true));
     assert_eq!(peer.send(&disposition(0, 0, true, accepted())), []);
 }
+
+#[test]
+fn each_delivery_has_its_own_id_and_tag_and_no_state() {
+    let mut peer = Peer::open();
+    let link = peer.consumer_with(0);
+    for id in 0..2 {
+        peer.command(send_command(link, id.into(), 1));
+        only!(peer.frames(), Performative::Transfer(it));
+        assert_eq!(
+            (it.delivery_id, it.message_format, it.settled),
+            (Some(id), Some(0), Some(false))
+        );
+        assert_eq!(
+            it.delivery_tag.unwrap().as_slice(),
+            u64::from(id).to_be_bytes()
+        );
+        assert!(it.state.is_none() && !it.resume);
+    }
+    // Without a delivery count, credit counts from our attach.
+    assert_eq!(
+        peer.send(&with(flow(9, 1, 5, false), 5, NULL)),
+        [credit(link, 3, false)]
+    );
+}

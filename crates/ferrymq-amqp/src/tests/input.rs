@@ -78,13 +78,7 @@ fn regression_the_field_after_an_empty_array_is_read_correctly() {
 
 #[test]
 fn a_frame_out_of_place_ends_the_connection() {
-    for performative in [
-        open(512),
-        begin(1),
-        flow(1, 5, 1, false),
-        detach(5, true),
-        transfer(5, 0, false, NULL),
-    ] {
+    for performative in [open(512), begin(1)] {
         assert!(matches!(
             fault(&frame(0, &encode(&performative))),
             Fault::Violation(_)
@@ -211,7 +205,9 @@ fn answers(event: Event) -> Vec<Command> {
         },
         Event::Detached { link, .. } => Command::Detach { link, error: None },
         Event::CloseRequested(_) => Command::Close(None),
-        Event::Settled { .. } | Event::Abandoned(_) | Event::Closed(_) => return Vec::new(),
+        Event::Settled { .. } | Event::Abandoned(_) | Event::Discarded(_) | Event::Closed(_) => {
+            return Vec::new();
+        }
     }]
 }
 

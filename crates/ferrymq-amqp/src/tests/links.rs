@@ -237,8 +237,66 @@ fn too_many_links_end_the_connection() {
         &open(512),
     );
     peer.send(&attach_producer(0, target()));
+    peer.send_on(1, &begin(10));
     only!(
-        peer.send(&attach_producer(1, target())),
+        peer.send_on(1, &attach_producer(0, target())),
         Event::Closed(Ending::Fault(Fault::Limit(_)))
     );
+}
+
+#[test]
+fn our_source_states_its_real_distribution_mode_and_timeout() {
+    for (source, mode) in [
+        (source(), "move"),
+        (with(source(), 6, symbol("copy")), "copy"),
+        (list(0x28, ["topic://T".into()]), "copy"),
+    ] {
+        let mut peer = Peer::open();
+        peer.request(&attach_consumer(0, with(source, 3, uint(60))));
+        only!(peer.frames(), Performative::Attach(attach));
+        assert_eq!(
+            (attach.initial_delivery_count, attach.unsettled),
+            (Some(0), None)
+        );
+        let source = attach.source.unwrap();
+        assert_eq!(
+            Value::Symbol(source.distribution_mode.unwrap().into()),
+            symbol(mode)
+        );
+        assert_eq!((source.timeout, source.dynamic_node_properties), (0, None));
+    }
+}
+
+#[test]
+fn an_incomplete_unsettled_map_is_refused() {
+    let mut peer = Peer::open();
+    assert_eq!(peer.send(&with(attach_consumer(0, source()), 8, YES)), []);
+    let [Performative::Attach(_), Performative::Detach(ours)] = &peer.frames()[..] else {
+        panic!()
+    };
+    assert_eq!(condition(ours.error.clone()), "amqp:not-implemented");
+}
+
+#[test]
+fn only_a_selector_may_make_an_attach_long_and_it_counts_as_unanswered() {
+    let long = "x".repeat(100_000);
+    let filters = vec![("s", described(SELECTOR, long.as_str().into()))];
+    let limits = Limits {
+        unanswered_bytes_max: long.len(),
+        ..Limits::default()
+    };
+    let mut peer = Peer::with(limits, &open(1_000_000));
+    only!(
+        peer.send(&attach_consumer(0, source_with(false, filters, &["queue"]))),
+        Event::AttachRequested(request)
+    );
+    assert_eq!(
+        peer.send(&attach_consumer(1, list(0x28, [long.into()]))),
+        []
+    );
+    peer.command(Command::Detach {
+        link: request.link,
+        error: None,
+    });
+    only!(peer.events(), Event::Closed(Ending::Fault(Fault::Limit(_))));
 }

@@ -1,12 +1,14 @@
 //! A connection, driven by a scripted peer and a scripted owner.
 #![allow(clippy::arithmetic_side_effects, reason = "tests")]
 
+mod conformance;
 mod consumers;
 mod handshake;
 mod input;
 mod links;
 mod peer;
 mod producers;
+mod sessions;
 mod transactions;
 
 use std::time::Duration;

@@ -50,6 +50,28 @@ pub(super) fn frame(frame_type: u8, body: &[u8]) -> Vec<u8> {
     [&size.to_be_bytes(), &[2, frame_type, 0, 0][..], body].concat()
 }
 
+/// A performative or terminus with one field replaced.
+pub(super) fn with(value: Value, position: usize, field: Value) -> Value {
+    let Value::Described(mut described) = value else {
+        panic!()
+    };
+    let Value::List(fields) = &mut described.value else {
+        panic!()
+    };
+    fields.resize(fields.len().max(position + 1), NULL);
+    fields[position] = field;
+    Value::Described(described)
+}
+
+/// A producer whose source lists these outcomes.
+pub(super) fn attach_listing(handle: u32, target: Value, outcomes: &[&str]) -> Value {
+    with(
+        attach_producer(handle, target),
+        5,
+        with(source(), 9, symbols(outcomes)),
+    )
+}
+
 pub(super) fn open(frame_size: u32) -> Value {
     list(0x10, ["client".into(), NULL, uint(frame_size)])
 }
@@ -265,6 +287,26 @@ impl Peer {
 
     pub(super) fn send(&mut self, performative: &Value) -> Vec<Event> {
         self.send_with(performative, &[])
+    }
+
+    pub(super) fn send_on(&mut self, channel: u16, performative: &Value) -> Vec<Event> {
+        let mut bytes = frame(0, &encode(performative));
+        bytes[6..8].copy_from_slice(&channel.to_be_bytes());
+        self.bytes(&bytes)
+    }
+
+    /// The condition in the only frame of the output, a detach.
+    pub(super) fn detach_condition(&mut self) -> String {
+        only!(self.frames(), Performative::Detach(detach));
+        condition(detach.error)
+    }
+
+    /// The condition in the only frame of the output, a rejection.
+    pub(super) fn rejection(&mut self) -> String {
+        let DeliveryState::Rejected(rejected) = self.answer() else {
+            panic!()
+        };
+        condition(rejected.error)
     }
 
     pub(super) fn send_with(&mut self, performative: &Value, payload: &[u8]) -> Vec<Event> {

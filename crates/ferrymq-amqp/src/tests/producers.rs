@@ -95,20 +95,27 @@ fn frames_are_joined_and_an_aborted_delivery_is_dropped() {
 }
 
 #[test]
-fn a_message_beyond_the_limit_ends_only_its_link() {
+fn regression_a_message_beyond_the_limit_is_rejected_and_its_link_goes_on() {
     let mut peer = producer(Limits::default());
     let part = vec![0; MESSAGE_SIZE_MAX as usize];
-    assert_eq!(peer.send_with(&transfer(0, 0, true, NULL), &part), []);
-    assert_eq!(
-        failure(peer.send_with(&transfer(0, 0, true, NULL), b"x")),
-        "amqp:link:message-size-exceeded"
-    );
-    assert_eq!(
-        peer.send_with(&transfer(0, 0, false, NULL), b"still in flight"),
-        []
-    );
-    assert_eq!(peer.send(&detach(0, true)), []);
-    peer.attach(&attach_producer(0, target()));
+    for kept in [part.len(), 0, 0] {
+        assert_eq!(peer.send_with(&transfer(0, 0, true, NULL), &part), []);
+        assert_eq!(peer.connection.incomplete_bytes(), kept);
+    }
+    assert_eq!(peer.send_with(&transfer(0, 0, false, NULL), b"end"), []);
+    assert_eq!(peer.rejection(), "amqp:link:message-size-exceeded");
+    let _unanswered = put(&mut peer, 1);
+}
+
+#[test]
+fn the_owner_may_refuse_incomplete_messages_and_their_links_go_on() {
+    let mut peer = producer(Limits::default());
+    peer.send_with(&transfer(0, 0, true, NULL), b"start");
+    peer.connection
+        .refuse_incomplete(&Error::new("app:memory", ""));
+    assert_eq!(peer.connection.incomplete_bytes(), 0);
+    assert_eq!(peer.send_with(&transfer(0, 0, false, NULL), b"end"), []);
+    assert_eq!(peer.rejection(), "app:memory");
     let _unanswered = put(&mut peer, 1);
 }
 
@@ -120,10 +127,9 @@ fn incomplete_messages_share_a_limit() {
     });
     peer.attach(&attach_producer(1, target()));
     assert_eq!(peer.send_with(&transfer(0, 0, true, NULL), &[0; 6]), []);
-    assert_eq!(
-        failure(peer.send_with(&transfer(1, 1, true, NULL), &[0; 6])),
-        "amqp:resource-limit-exceeded"
-    );
+    assert_eq!(peer.send_with(&transfer(1, 1, true, NULL), &[0; 6]), []);
+    assert_eq!(peer.send(&transfer(1, 1, false, NULL)), []);
+    assert_eq!(peer.rejection(), "amqp:resource-limit-exceeded");
     assert_eq!(peer.send_with(&transfer(0, 0, true, NULL), &[0; 4]), []);
 }
 
@@ -143,4 +149,98 @@ fn input_pauses_while_too_much_is_unanswered_and_the_peer_is_not_idle_then() {
     peer.connection.tick(peer.connection.deadline().unwrap());
     peer.settle(receipt, Outcome::Accepted);
     only!(peer.events(), Event::Received { .. });
+}
+
+#[test]
+fn a_delivery_needs_an_id_and_a_tag_and_must_not_begin_inside_another() {
+    for position in [1, 2] {
+        let events =
+            producer(Limits::default()).send(&with(transfer(0, 0, false, NULL), position, NULL));
+        assert_eq!(failure(events), "amqp:invalid-field");
+    }
+    let mut peer = producer(Limits::default());
+    peer.send(&transfer(0, 0, true, NULL));
+    assert_eq!(
+        failure(peer.send(&transfer(0, 1, false, NULL))),
+        "amqp:not-allowed"
+    );
+    assert_eq!(peer.detach_condition(), "amqp:not-allowed");
+    assert_eq!(peer.send(&transfer(0, 2, false, NULL)), []);
+    assert_eq!(peer.output(), b"");
+}
+
+#[test]
+fn a_delivery_is_presettled_if_any_of_its_frames_says_so() {
+    for (first, last, is_presettled) in [(NULL, NULL, false), (YES, NULL, true), (NO, YES, true)] {
+        let mut peer = producer(Limits::default());
+        peer.send(&with(transfer(0, 0, true, NULL), 4, first));
+        only!(
+            peer.send(&with(transfer(0, 0, false, NULL), 4, last)),
+            Event::Received { receipt, .. }
+        );
+        assert_eq!(receipt.is_presettled(), is_presettled);
+    }
+}
+
+#[test]
+fn a_resumed_delivery_is_ignored() {
+    let mut peer = producer(Limits::default());
+    assert_eq!(peer.send(&with(transfer(0, 0, true, NULL), 8, YES)), []);
+    assert_eq!(peer.send(&transfer(0, 0, false, NULL)), []);
+    assert_eq!(peer.output(), b"");
+    let _unanswered = put(&mut peer, 1);
+}
+
+#[test]
+fn a_presettled_producer_goes_on_after_a_passing_refusal_unless_the_message_is_durable() {
+    let mut peer = producer(Limits::default());
+    let presettled = |id| with(transfer(0, id, false, NULL), 4, YES);
+    let too_long = vec![0; MESSAGE_SIZE_MAX as usize + 1];
+    only!(
+        peer.send_with(&presettled(0), &too_long),
+        Event::Discarded(_)
+    );
+    only!(peer.send(&presettled(1)), Event::Received { receipt, .. });
+    let full = Error::from_reason(ReasonCode::Q_FULL, "Q");
+    peer.settle(receipt, Outcome::Rejected(Some(full.clone())));
+    assert_eq!(peer.events(), [Event::Discarded(full)]);
+    assert_eq!(peer.output(), b"");
+    let durable = [encode(&list(0x70, [YES])), too_long].concat();
+    assert_eq!(
+        failure(peer.send_with(&presettled(2), &durable)),
+        "amqp:link:message-size-exceeded"
+    );
+}
+
+#[test]
+fn a_routing_error_names_its_delivery_and_detaches_a_producer_that_cannot_hear_it() {
+    let both = ["amqp:accepted:list", "amqp:rejected:list"];
+    for (outcomes, settled, is_detached) in [
+        (&both[..], NO, false),
+        (&[], NO, false),
+        (&both[..1], NO, true),
+        (&both, YES, true),
+    ] {
+        // The longest tag and description still fit the smallest frame.
+        let (mut peer, tag) = (Peer::with(Limits::default(), &open(512)), binary(&[7; 32]));
+        peer.attach(&attach_listing(0, list(0x29, []), outcomes));
+        let sent = with(
+            with(transfer(0, 0, false, NULL), 2, tag.clone()),
+            4,
+            settled,
+        );
+        only!(peer.send(&sent), Event::Received { receipt, .. });
+        let error = Error::from_reason(ReasonCode::UNKNOWN_OBJECT_NAME, &"Q".repeat(500));
+        peer.settle(receipt, Outcome::Rejected(Some(error)));
+        let error = if is_detached {
+            only!(peer.events(), Event::Detached { .. });
+            only!(peer.frames(), Performative::Detach(detach));
+            detach.error
+        } else {
+            only!(vec![peer.answer()], DeliveryState::Rejected(rejected));
+            rejected.error
+        };
+        assert_eq!(condition(error.clone()), "amqp:not-found");
+        assert_eq!(error.unwrap().info.unwrap().get("delivery-tag"), Some(&tag));
+    }
 }

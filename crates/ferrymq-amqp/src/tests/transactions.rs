@@ -67,13 +67,6 @@ fn declared() -> Peer {
     declared_by("other")
 }
 
-fn rejection(peer: &mut Peer) -> String {
-    let DeliveryState::Rejected(rejected) = peer.answer() else {
-        panic!()
-    };
-    condition(rejected.error)
-}
-
 fn put(peer: &mut Peer) -> Vec<Event> {
     peer.send(&transfer(0, 0, false, in_transaction(NULL)))
 }
@@ -127,7 +120,7 @@ fn a_refused_put_prevents_the_commit_and_qpid_jms_hears_another_condition() {
         only!(put(&mut peer), Event::Received { receipt, .. });
         peer.settle(receipt, Outcome::Rejected(None));
         assert_eq!(discharge(&mut peer, true), [Event::Abandoned(FIRST)]);
-        assert_eq!(rejection(&mut peer), condition);
+        assert_eq!(peer.rejection(), condition);
     }
 }
 
@@ -144,7 +137,16 @@ fn a_commit_that_is_not_accepted_is_rejected() {
 
 #[test]
 fn work_that_the_owner_never_saw_prevents_the_commit() {
-    let cases: [fn(&mut Peer); 4] = [
+    let cases: [fn(&mut Peer); 6] = [
+        |peer| {
+            peer.send_on(1, &begin(10));
+            peer.send_on(1, &transfer(0, 0, false, in_transaction(NULL)));
+        },
+        |peer| {
+            peer.consumer_with(1);
+            peer.send(&disposition(0, 0, false, in_transaction(accepted())));
+            peer.send(&disposition(0, 0, true, list(0x26, [])));
+        },
         |peer| drop(peer.send(&transfer(0, 0, true, in_transaction(NULL)))),
         |peer| {
             let too_long = vec![0; MESSAGE_SIZE_MAX as usize + 1];
@@ -245,6 +247,102 @@ fn the_coordinator_rejects_what_it_cannot_do() {
     ] {
         let mut peer = declared();
         assert_eq!(control(&mut peer, body), []);
-        assert_eq!(rejection(&mut peer), condition);
+        assert_eq!(peer.rejection(), condition);
     }
+}
+
+#[test]
+fn a_controller_that_cannot_hear_a_rejection_is_detached() {
+    for (outcome, settled, body, condition) in [
+        (
+            "amqp:accepted:list",
+            NO,
+            list(0x31, [binary(b"xid")]),
+            "amqp:not-implemented",
+        ),
+        (
+            "amqp:accepted:list",
+            NO,
+            list(0x32, [binary(b"other")]),
+            "amqp:transaction:unknown-id",
+        ),
+        (
+            "amqp:rejected:list",
+            YES,
+            list(0x31, []),
+            "amqp:illegal-state",
+        ),
+    ] {
+        let mut peer = Peer::open();
+        peer.send(&attach_listing(COORDINATOR, list(0x30, []), &[outcome]));
+        peer.output();
+        let request = with(transfer(COORDINATOR, 0, false, NULL), 4, settled);
+        assert_eq!(
+            peer.send_with(&request, &encode(&described(0x77, body))),
+            []
+        );
+        assert_eq!(peer.detach_condition(), condition);
+    }
+}
+
+#[test]
+fn a_disposition_in_an_unknown_transaction_detaches_its_consumer() {
+    for (settled, outcome) in [(true, accepted()), (false, accepted()), (false, NULL)] {
+        let mut peer = Peer::open();
+        peer.consumer_with(2);
+        only!(
+            peer.send(&disposition(0, 1, settled, in_transaction(outcome))),
+            Event::Detached { .. }
+        );
+        assert_eq!(peer.detach_condition(), "amqp:transaction:unknown-id");
+    }
+}
+
+#[test]
+fn a_partial_message_makes_a_commit_end_the_control_link_but_allows_a_rollback() {
+    let [mut commits, mut rolls_back] = [declared(), declared()].map(|mut peer| {
+        peer.send(&transfer(0, 0, true, in_transaction(NULL)));
+        peer
+    });
+    assert_eq!(discharge(&mut commits, true), [Event::Abandoned(FIRST)]);
+    assert_eq!(commits.detach_condition(), "amqp:transaction:rollback");
+    only!(discharge(&mut rolls_back, false), Event::Discharged { .. });
+}
+
+#[test]
+fn the_frames_of_a_message_must_not_name_different_transactions() {
+    let mut peer = declared();
+    peer.send(&transfer(0, 0, true, in_transaction(NULL)));
+    only!(
+        peer.send(&transfer(0, 0, false, list(0x34, [binary(b"other")]))),
+        Event::Detached { .. }
+    );
+    assert_eq!(discharge(&mut peer, true), [Event::Abandoned(FIRST)]);
+}
+
+#[test]
+fn a_refused_presettled_put_fails_its_commit_and_keeps_its_link() {
+    let mut peer = declared();
+    only!(
+        peer.send(&with(transfer(0, 0, false, in_transaction(NULL)), 4, YES)),
+        Event::Received { receipt, .. }
+    );
+    peer.settle(receipt, Outcome::Rejected(None));
+    assert_eq!(peer.output(), b"");
+    assert_eq!(discharge(&mut peer, true), [Event::Abandoned(FIRST)]);
+}
+
+#[test]
+fn transactional_acquisition_is_refused() {
+    let mut peer = declared();
+    peer.consumer_with(0);
+    let properties = [(symbol("txn-id"), binary(&FIRST.to_wire()))];
+    let acquire = with(
+        flow(9, 1, 1, false),
+        10,
+        Value::Map(properties.into_iter().collect()),
+    );
+    only!(peer.send(&acquire), Event::Detached { .. });
+    assert_eq!(peer.send(&acquire), []);
+    assert_eq!(peer.detach_condition(), "amqp:not-implemented");
 }

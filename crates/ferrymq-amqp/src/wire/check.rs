@@ -3,7 +3,7 @@
 //! The codec recurses without a limit, allocates a declared length before it reads, and follows counts while it disregards sizes.
 //! It is safe on a value in which every size and count agrees with the bytes present.
 
-use super::item::Elements;
+use ferrymq_types::amqp::Elements;
 
 /// Lists, maps and arrays inside each other.
 pub(crate) const DEPTH_MAX: usize = 32;

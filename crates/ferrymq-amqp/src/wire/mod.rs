@@ -1,12 +1,11 @@
 //! Bytes and frames. The codec decodes and encodes performatives, and sees no input that [`check`] has not passed.
 
 mod check;
-mod item;
 mod reader;
 mod writer;
 
 pub(crate) use check::{Purpose, check};
-pub(crate) use item::{Item, Scalar};
+pub(crate) use ferrymq_types::amqp::{Item, Scalar};
 pub(crate) use reader::{Frame, Reader, decode};
 pub(crate) use writer::Writer;
 

@@ -110,6 +110,14 @@ pub enum ClientRequest {
         /// The unit of work.
         id: UnitOfWorkId,
     },
+    /// As [`Self::BeginPrefetch`], for a JMS consumer. On a queue with `ORDERKEY` it can receive several messages of one key before it
+    /// commits or acknowledges.
+    BeginJmsPrefetch {
+        /// The unit of work.
+        id: UnitOfWorkId,
+        /// Each message joins a transaction before the application gets it, and a rollback returns the prefetched ones.
+        is_transacted: bool,
+    },
     /// Return prefetched messages to their places. This is no release, so it never counts as one. Reply: [`crate::Reply::Done`].
     ReturnDeliveries {
         /// The unit of work that has the messages locked.
@@ -137,7 +145,7 @@ pub enum ClientRequest {
     /// List the stored outcomes whose ids are not a [`crate::ScopedId`]. Reply: [`ClientReply::UnscopedIds`].
     UnscopedIds,
     /// Return a message that was got outside a unit of work and never sent. It goes to the end of its queue, whatever `MAXDEPTH` and
-    /// `PUT` say. Reply: [`crate::Reply::Done`].
+    /// `PUT` say; one with a key goes to its former place. Reply: [`crate::Reply::Done`].
     Restore {
         /// The name that the get used.
         queue: QueueName,
@@ -151,7 +159,11 @@ pub enum ClientRequest {
         /// Whether the user may resume the subscriptions of others.
         administrator: bool,
     },
-    /// Give the connection its JMS client id. Reply: [`crate::Reply::Done`].
+    /// Let the connection browse the temporary and subscription queues of others. Reply: [`crate::Reply::Done`].
+    AllowInspection,
+    /// Ask how long the outcomes of the busiest producer are kept. Reply: [`ClientReply::OutcomeWindow`].
+    OutcomeWindow,
+    /// Give the connection its JMS client id, and the JMS rules for temporary queues. Reply: [`crate::Reply::Done`].
     SetClientId(String),
     /// Create, resume or join a JMS subscription, or replace an unused one whose terms differ. 2429 if it is in use and cannot be joined,
     /// 2432 if another kind of subscription has the name, 2035 if it is another user's. Reply: [`crate::Reply::Subscribed`].
@@ -199,4 +211,6 @@ pub enum ClientReply {
     Uncommitted(BTreeMap<super::ConnectionId, (u64, u64)>),
     /// In bytes, with its headers; `None` if the message has left the queue.
     MessageLength(Option<u32>),
+    /// At most [`crate::OUTCOME_KEPT`].
+    OutcomeWindow(Duration),
 }

@@ -8,7 +8,10 @@
 
 use std::sync::Arc;
 
-use ferrymq_objects::{Attributes, LocalQueue, ModelQueue, Queue, QueueManager, Usage};
+use ferrymq_objects::{
+    AttributeForm, Attributes, Command, LocalQueue, ModelQueue, ObjectKind, Queue, QueueManager,
+    Usage,
+};
 use ferrymq_types::{ChannelName, ObjectId, QueueName, ReasonCode, Timestamp};
 
 use super::Catalog;
@@ -23,6 +26,8 @@ pub(crate) struct Dynamic {
     pub(crate) definition: LocalQueue,
     /// The handle that made it, with which a temporary one ends.
     pub(crate) creator: Option<(ConnectionId, HandleId)>,
+    /// An AMQP client made it.
+    is_of_jms: bool,
 }
 
 impl Catalog {
@@ -79,6 +84,9 @@ impl Catalog {
         creator: Option<(ConnectionId, HandleId)>,
     ) -> bool {
         let name = &definition.base.name;
+        if name.stored_name() != name.mq_name() {
+            Arc::make_mut(&mut self.long_names).insert(name.clone());
+        }
         let is_served = !self.qmgr.queues.contains_key(name);
         if is_served {
             let queue = Queue::Local(definition.clone());
@@ -92,9 +100,22 @@ impl Catalog {
             Dynamic {
                 definition,
                 creator,
+                is_of_jms: false,
             },
         );
         is_served
+    }
+
+    /// Notes that an AMQP client made this dynamic queue.
+    pub(crate) fn mark_jms_queue(&mut self, name: &QueueName) {
+        let queue = self.qmgr.queues.get(name);
+        if let Some(dynamic) = queue.and_then(|it| self.dynamic.get_mut(&it.base().id)) {
+            dynamic.is_of_jms = true;
+        }
+    }
+
+    pub(crate) fn is_jms_queue(&self, id: ObjectId) -> bool {
+        self.dynamic.get(&id).is_some_and(|it| it.is_of_jms)
     }
 
     pub(crate) fn is_dynamic_limit_reached(&self) -> bool {
@@ -104,7 +125,11 @@ impl Catalog {
     /// Forgets a dynamic queue and frees its name.
     pub(crate) fn remove_dynamic(&mut self, id: ObjectId) -> Option<LocalQueue> {
         let dynamic = self.dynamic.remove(&id)?;
+        self.owners.remove(&dynamic.definition);
         let name = &dynamic.definition.base.name;
+        if self.long_names.contains(name) {
+            Arc::make_mut(&mut self.long_names).remove(name);
+        }
         let is_served = matches!(
             self.qmgr.queues.get(name),
             Some(Queue::Local(local)) if local.base.id == id
@@ -115,6 +140,26 @@ impl Catalog {
         Some(dynamic.definition)
     }
 
+    /// Gives a dynamic queue that has only an adapted name the application's name, and returns its new definition.
+    pub(crate) fn complete_name(&mut self, name: &QueueName) -> Option<LocalQueue> {
+        if !name.has_two_forms() {
+            return None;
+        }
+        let known = self.qmgr.queues.get(name)?.base();
+        if known.name.has_two_forms() || !self.storable(name).has_two_forms() || !self.puts_allowed
+        {
+            return None;
+        }
+        let definition = &mut self.dynamic.get_mut(&known.id)?.definition;
+        definition.base.name = name.clone();
+        Arc::make_mut(&mut self.long_names).insert(name.clone());
+        let queue = Queue::Local(definition.clone());
+        Arc::make_mut(&mut self.qmgr)
+            .queues
+            .insert(name.clone(), queue);
+        Some(definition.clone())
+    }
+
     /// Changes the definition of a dynamic queue and returns it.
     pub(crate) fn alter_dynamic(
         &mut self,
@@ -122,6 +167,18 @@ impl Catalog {
         attributes: &Attributes,
         now: Timestamp,
     ) -> Result<LocalQueue, Failure> {
+        let named = attributes.iter().filter_map(|(keyword, value)| {
+            let form = ObjectKind::LocalQueue.attribute(keyword).ok()?.form;
+            QueueName::new(value.as_str()?)
+                .ok()
+                .filter(|_| form == AttributeForm::QueueName)
+        });
+        for name in named {
+            if name.has_two_forms() && !self.storable(&name).has_two_forms() {
+                return Err(Failure::of(ReasonCode::NODES_TOO_OLD, &name));
+            }
+        }
+        let knows_keys = self.command_version() >= Command::VERSION_OF_ORDER_KEYS;
         let Some(dynamic) = self.dynamic.get_mut(&id) else {
             return Err(ReasonCode::UNKNOWN_OBJECT_NAME.into());
         };
@@ -130,6 +187,9 @@ impl Catalog {
         let Ok(Queue::Local(altered)) = altered else {
             return Err(Failure::of(ReasonCode::SELECTOR_ERROR, &name));
         };
+        if !knows_keys && (altered.order_key().is_some() || altered.holds_failed_keys()) {
+            return Err(Failure::of(ReasonCode::NODES_TOO_OLD, &name));
+        }
         dynamic.definition = altered.clone();
         let defined = Arc::make_mut(&mut self.qmgr);
         let served = matches!(

@@ -7,6 +7,7 @@
 
 mod dynamic;
 mod presentation;
+mod private;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,8 +20,10 @@ use ferrymq_types::{FailureRecord, HOPS_MAX, Intervention, ObjectId, QueueName, 
 use crate::api::Failure;
 use crate::limits::Limits;
 use dynamic::Dynamic;
+use private::Owners;
 
 pub(crate) use dynamic::ID_BIT;
+pub(crate) use private::Owner;
 
 #[derive(Debug)]
 pub(crate) struct Catalog {
@@ -30,12 +33,17 @@ pub(crate) struct Catalog {
     /// Fields of later command versions are not stored.
     command_version: u32,
     puts_allowed: bool,
+    /// Bytes of the journal that retried publications may still take.
+    retry_room: u64,
     /// The queue manager is to stop and lets what is under way end.
     quiescing: bool,
     /// Applications may put no new messages.
     draining: bool,
     /// Dynamic queues, be they served or not.
     dynamic: BTreeMap<ObjectId, Dynamic>,
+    owners: Owners,
+    /// The names of dynamic queues that cannot be recovered from their MQ names.
+    long_names: Arc<BTreeSet<QueueName>>,
     /// Queues that messages are moved to when they cannot be delivered.
     off_queues: BTreeSet<QueueName>,
     /// Whether the redelivery policies changed since the queues were given theirs.
@@ -49,9 +57,12 @@ impl Catalog {
             limits: Limits::default(),
             command_version: Command::VERSION_AT_FIRST,
             puts_allowed: true,
+            retry_room: u64::MAX,
             quiescing: false,
             draining: false,
             dynamic: BTreeMap::new(),
+            owners: Owners::default(),
+            long_names: Arc::default(),
             off_queues: BTreeSet::new(),
             policies_changed: true,
         }
@@ -59,6 +70,10 @@ impl Catalog {
 
     pub(crate) const fn qmgr(&self) -> &Arc<QueueManager> {
         &self.qmgr
+    }
+
+    pub(crate) const fn long_names(&self) -> &Arc<BTreeSet<QueueName>> {
+        &self.long_names
     }
 
     pub(crate) const fn limits(&self) -> &Limits {
@@ -73,8 +88,21 @@ impl Catalog {
         self.command_version = self.command_version.max(version);
     }
 
+    /// The name of a queue as rows may have it: in full once every node can read that.
+    pub(crate) fn storable(&self, name: &QueueName) -> QueueName {
+        if self.command_version >= Command::VERSION_OF_FULL_NAMES {
+            self.qmgr.full_name(name).clone()
+        } else {
+            name.reduced()
+        }
+    }
+
     /// Removes the fields that may not be stored yet from the record of an arriving message.
     pub(crate) fn drop_newer_fields(&self, record: &mut FailureRecord) {
+        let current = record.current.iter_mut().map(|death| &mut death.queue);
+        for name in current.chain(record.deaths.iter_mut().map(|past| &mut past.queue)) {
+            *name = self.storable(name);
+        }
         if self.command_version < Command::VERSION_OF_STORE_REVISION_1 {
             record.intervention.take_if(|done| {
                 (done.refusal, done.transmission_queue) = (None, None);
@@ -102,6 +130,14 @@ impl Catalog {
 
     pub(crate) fn allow_puts(&mut self, allowed: bool) {
         self.puts_allowed = allowed;
+    }
+
+    pub(crate) const fn retry_room(&self) -> u64 {
+        self.retry_room
+    }
+
+    pub(crate) const fn set_retry_room(&mut self, bytes: u64) {
+        self.retry_room = bytes;
     }
 
     pub(crate) fn quiesce(&mut self) {

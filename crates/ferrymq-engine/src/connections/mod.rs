@@ -8,15 +8,20 @@
 mod context;
 mod handles;
 mod logical;
+mod ownership;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+
+use ferrymq_types::ObjectId;
 
 use crate::api::{ConnectionId, HandleId};
+use crate::journal::Producer;
 use handles::Handle;
 
 pub(crate) use context::{MessageContext, check_open};
 pub(crate) use handles::{Bound, BrowseLock};
 pub(crate) use logical::{BrowseMove, GroupMove};
+pub(crate) use ownership::QueueUse;
 
 #[derive(Debug, Default)]
 pub(crate) struct Connections {
@@ -25,7 +30,9 @@ pub(crate) struct Connections {
     applications: BTreeMap<ConnectionId, Box<str>>,
     /// The users of sessions and receiving channels, and whether they are administrators.
     users: BTreeMap<ConnectionId, (String, bool)>,
-    /// JMS client ids; none is empty.
+    /// Connections that may browse private queues.
+    inspectors: BTreeSet<ConnectionId>,
+    /// The client id of each JMS connection, which may be empty.
     client_ids: BTreeMap<ConnectionId, String>,
     last_handle: u64,
 }
@@ -56,13 +63,25 @@ impl Connections {
     }
 
     pub(crate) fn set_client_id(&mut self, connection: ConnectionId, client_id: String) {
-        if !client_id.is_empty() {
-            self.client_ids.insert(connection, client_id);
-        }
+        self.client_ids.insert(connection, client_id);
+    }
+
+    pub(crate) fn is_jms(&self, connection: ConnectionId) -> bool {
+        self.client_ids.contains_key(&connection)
     }
 
     pub(crate) fn client_id(&self, connection: ConnectionId) -> Option<&str> {
-        self.client_ids.get(&connection).map(String::as_str)
+        let id = self.client_ids.get(&connection)?;
+        (!id.is_empty()).then_some(id.as_str())
+    }
+
+    /// The source of an outcome of work on this queue.
+    pub(crate) fn producer(&self, connection: ConnectionId, queue: Option<ObjectId>) -> Producer {
+        Producer::new(
+            self.user(connection).unwrap_or_default(),
+            queue.map_or(0, ObjectId::get),
+            self.application(connection).map(|_| connection),
+        )
     }
 
     pub(crate) fn next_handle(&mut self) -> HandleId {
@@ -73,6 +92,7 @@ impl Connections {
     pub(crate) fn forget(&mut self, connection: ConnectionId) {
         self.applications.remove(&connection);
         self.users.remove(&connection);
+        self.inspectors.remove(&connection);
         self.client_ids.remove(&connection);
     }
 

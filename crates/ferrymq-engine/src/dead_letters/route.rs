@@ -57,13 +57,22 @@ fn has_header_of_route(row: &MessageRow) -> bool {
     })
 }
 
+/// The queue manager in an MQDLH that came over a channel, and whose author release 0.2.0 also gave to failures on a transmission queue.
+fn unmarked_destination(row: &MessageRow) -> Option<String> {
+    let header = dead_letter_header(row).filter(|_| row.descriptor.hops() > 0)?;
+    matches!(header.put_application_name.as_str(), "backout" | "operator")
+        .then_some(header.destination_queue_manager)
+}
+
 /// Whether a dead letter failed on a transmission queue, and then came here over a channel. Only the queue manager that it left knows
 /// where its names lead: they may mean a partner that has the name of this or another queue manager.
-pub(crate) fn failed_on_foreign_route(row: &MessageRow) -> bool {
+pub(crate) fn failed_on_foreign_route(objects: &QueueManager, row: &MessageRow) -> bool {
     let record = row.descriptor.failure.as_deref();
+    // A failure on an ordinary queue names the queue manager that the dead letter left.
+    let is_this = |name: String| name == objects.attributes.name.as_str();
     row.descriptor.hops() > 0
         && record.is_none_or(|record| record.current.is_none())
-        && has_header_of_route(row)
+        && (has_header_of_route(row) || unmarked_destination(row).is_some_and(is_this))
 }
 
 /// Whether a dead letter failed on an unknown transmission queue, and a remote definition leads to its destination over another
@@ -81,7 +90,7 @@ pub(crate) fn is_route_ambiguous(
             failed_on(objects, record).is_none()
                 && channel_of(record).is_none_or(|name| !objects.channels.contains_key(&name))
         }
-        None => has_header_of_route(row),
+        None => has_header_of_route(row) || unmarked_destination(row).is_some(),
     };
     let is_other_route = |definition: &Queue| match definition {
         Queue::Remote(remote) => {

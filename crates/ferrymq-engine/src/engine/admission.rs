@@ -21,6 +21,11 @@ pub enum PutAdmission {
 }
 
 impl Engine {
+    /// The age of the first outcome that [`crate::Limits::outcomes_max`] has forced out. Returned once for each period of such load.
+    pub const fn take_shortened_outcome_window(&mut self) -> Option<std::time::Duration> {
+        self.journal.take_shortened_window()
+    }
+
     /// Applies to the following steps. Receiving channels are exempt: their runtime delays them instead.
     pub const fn admit_puts(&mut self, admission: PutAdmission) {
         self.admission = admission;
@@ -30,6 +35,12 @@ impl Engine {
     /// can decide for single requests, by whether they have reserved their room in the journal.
     pub fn set_has_room(&mut self, has_room: bool) {
         self.catalog.allow_puts(has_room);
+    }
+
+    /// Sets the bytes of the journal that retried publications may take until the next call. They store their bodies again, and no
+    /// caller has reserved room for that. Without this call there is no limit.
+    pub const fn set_retry_room(&mut self, bytes: u64) {
+        self.catalog.set_retry_room(bytes);
     }
 
     /// The limits in force.

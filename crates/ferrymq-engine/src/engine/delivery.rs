@@ -272,6 +272,7 @@ impl Engine {
             Some(RowsFor::Redistribution { queue, asked }) => self
                 .redistribution
                 .update_scan(queue, |scan| scan.rows_read(&asked, rows)),
+            Some(RowsFor::Keys(queue)) => self.queues.key_rows_read(queue, &rows),
             Some(RowsFor::Move(id)) => redrive_handler!(self).move_rows_read(step, id, rows),
             Some(RowsFor::Leaving(read)) => move_handler!(self).leaving_rows_read(step, read, rows),
             Some(RowsFor::Rules { queue, is_new }) => {

@@ -453,6 +453,12 @@ impl Engine {
                 self.transactions.note_prefetch(id);
                 Ok(begun)
             }
+            ClientRequest::BeginJmsPrefetch { id, is_transacted } => {
+                let begun =
+                    self.client_request(step, connection, ClientRequest::BeginPrefetch { id })?;
+                self.transactions.note_jms_consumer(id, is_transacted);
+                Ok(begun)
+            }
             ClientRequest::ReturnDeliveries {
                 of,
                 messages,
@@ -473,6 +479,7 @@ impl Engine {
             }
             ClientRequest::Closing => {
                 self.transactions.note_orderly_close(connection);
+                self.journal.note_orderly_close(connection);
                 Ok((Position::ZERO, Reply::Done))
             }
             ClientRequest::UnscopedIds => {
@@ -485,6 +492,14 @@ impl Engine {
             } => {
                 self.connections.run_as(connection, user, administrator);
                 Ok((Position::ZERO, Reply::Done))
+            }
+            ClientRequest::AllowInspection => {
+                self.connections.allow_inspection(connection);
+                Ok((Position::ZERO, Reply::Done))
+            }
+            ClientRequest::OutcomeWindow => {
+                let window = ClientReply::OutcomeWindow(self.journal.outcome_window(step.now));
+                Ok((Position::ZERO, Reply::Client(window)))
             }
             ClientRequest::SetClientId(client_id) => {
                 self.connections.set_client_id(connection, client_id);

@@ -3,6 +3,7 @@
 mod admission;
 mod delivery;
 mod dispatch;
+mod keys;
 mod receiver;
 mod recovery;
 mod redistribution;
@@ -183,6 +184,12 @@ impl Engine {
     /// must have a format that older releases refuse. Without this call the engine writes what release 0.2.0 reads.
     pub fn raise_command_version(&mut self, version: u32) {
         self.catalog.raise_command_version(version);
+    }
+
+    /// The names of dynamic queues that cannot be recovered from their MQ names. A change leaves clones of the `Arc` as they are.
+    #[must_use]
+    pub const fn long_dynamic_names(&self) -> &Arc<std::collections::BTreeSet<QueueName>> {
+        self.catalog.long_names()
     }
 
     /// The newest command version whose fields are stored.

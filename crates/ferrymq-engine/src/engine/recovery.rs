@@ -167,6 +167,9 @@ impl EngineBuilder {
         };
         engine.queues.recovered(&engine.catalog, self.now);
         engine.journal.restart_retention(self.now);
+        engine
+            .catalog
+            .note_earlier_queues(engine.journal.last_sequence());
         engine.channels.lock_recovered(&mut engine.queues);
         engine.queues.upgrade_faults(&mut engine.journal, &mut step);
         for (queue, sequence) in self.faulted {

@@ -48,6 +48,7 @@ impl Engine {
         backout_handler!(self).end_idle_units(step);
         subscription_handler!(self).expire_subscriptions(step);
         self.queues.lapse_marks(step.now);
+        self.tick_keys(step);
         self.go_on_walking(step);
         move_handler!(self).reroute(step);
         self.end_waits(step);

@@ -38,7 +38,8 @@ impl AvailabilityHandler<'_> {
     /// Tells the other components that a message has become available.
     pub(crate) fn shown(&mut self, queue: ObjectId, sequence: Sequence, available: Available) {
         if available.was_uncommitted {
-            self.bodies.committed(sequence, self.queues.backlog(queue));
+            self.bodies
+                .committed(sequence, self.queues.backlog(queue, sequence));
         }
         self.dead_letters
             .became_available(queue, sequence, available);

@@ -19,7 +19,7 @@ use crate::api::{
 };
 use crate::bodies::Bodies;
 use crate::catalog::Catalog;
-use crate::connections::{BrowseLock, Connections};
+use crate::connections::{BrowseLock, Connections, QueueUse};
 use crate::dead_letters::DeadLetters;
 use crate::handlers::readers::reader_handler;
 use crate::limits::MARKS_STEP_MAX;
@@ -107,6 +107,12 @@ impl BrowseHandler<'_> {
             Some(_) => (Wanted::new(MatchIds::default()), None, None),
         };
         let queue = self.queues.input_queue(self.catalog, &name)?;
+        self.connections.check_private(
+            self.catalog,
+            connection,
+            (queue, &name),
+            QueueUse::Browse,
+        )?;
         if let Some(handle) = handle {
             self.connections.check_reads(connection, handle, queue)?;
         }

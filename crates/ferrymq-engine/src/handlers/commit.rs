@@ -112,6 +112,7 @@ impl CommitHandler<'_> {
         };
         self.connections
             .unit_ended(unit.connection, &unit.moved_handles, id, true);
+        let destination = unit.puts.first().map(|(queue, _)| *queue);
         // A report of a delivery is put by what delivers.
         let reports = unit.gets.values().filter_map(|locked| locked.report);
         unit.puts.extend(reports.map(|r| (r.queue, r.sequence)));
@@ -208,8 +209,9 @@ impl CommitHandler<'_> {
         self.show_triggers(step, &unit.triggers, true, after);
         self.journal.account_written(step, entries, position);
         if let Some(row) = outcome {
+            let producer = self.connections.producer(unit.connection, destination);
             self.journal
-                .remember_outcome(row, after, position > Position::ZERO);
+                .remember_outcome(row, after, position > Position::ZERO, producer);
         }
         after
     }

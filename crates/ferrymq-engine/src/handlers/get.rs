@@ -14,7 +14,7 @@ use crate::api::{
 };
 use crate::bodies::Bodies;
 use crate::catalog::Catalog;
-use crate::connections::Connections;
+use crate::connections::{Connections, QueueUse};
 use crate::dead_letters::DeadLetters;
 use crate::entry::{DELETE_BYTES, Entry, row_of};
 use crate::events::Events;
@@ -25,7 +25,7 @@ use crate::handlers::readers::reader_handler;
 use crate::handlers::routing::{Report, report_bytes_max, routing_handler};
 use crate::jobs::Jobs;
 use crate::journal::Journal;
-use crate::queues::{Cause, Queues, Watched};
+use crate::queues::{Cause, Queues, Reach, Watched};
 use crate::redistribution::Redistribution;
 use crate::requests::{Pending, PendingGet, Requests, Walked, report_walk, walk_on};
 use crate::routes::Routes;
@@ -91,9 +91,15 @@ impl GetHandler<'_> {
         let (name, queue, only) =
             self.connections
                 .source(self.catalog, self.queues, connection, &get.source)?;
+        self.connections.check_private(
+            self.catalog,
+            connection,
+            (queue, &name),
+            QueueUse::Change,
+        )?;
         let refused = |reason| Failure::of(reason, &name);
         let is_pending = |id| self.requests.get(id).is_some();
-        let wanted = self
+        let mut wanted = self
             .connections
             .wanted_by_get(connection, id, &get, is_pending)
             .map_err(refused)?;
@@ -105,6 +111,15 @@ impl GetHandler<'_> {
                 .selector(connection, get.source.handle(), get.selector.as_ref())
                 .map_err(refused)?
         };
+        let is_by_id = only.is_some()
+            || wanted.by_message()
+            || wanted.ids.sequence.is_some()
+            || selector
+                .as_ref()
+                .is_some_and(|selector| selector.requires_id());
+        let holder = self.transactions.key_holder(&get, queue, is_by_id);
+        let reach = if is_by_id { Reach::ById } else { Reach::Get };
+        wanted.reach = reach(holder.map(|holder| holder.unit));
         let walk = selector.map(|selector| {
             self.requests
                 .walk_of_get((queue, connection), &get, &wanted, selector)
@@ -125,6 +140,7 @@ impl GetHandler<'_> {
             name,
             queue,
             wanted,
+            holder,
             only,
             lock,
             waiting: None,
@@ -147,6 +163,10 @@ impl GetHandler<'_> {
             step.fail(id, Position::ZERO, ReasonCode::Q_DELETED);
             return None;
         };
+        if self.queues.is_scanning_keys(p.queue) {
+            self.requests.wait(id, Pending::Get(p));
+            return None;
+        }
         let last_change = q.last_change();
         let found = match (p.only, p.walk.as_deref_mut()) {
             (None, None) => q.find(&p.wanted, None, &p.rejected),
@@ -182,6 +202,9 @@ impl GetHandler<'_> {
                 .filter(|key| q.available(*key).is_some() && !p.rejected.contains(&key.sequence)),
         };
         let Some(key) = found else {
+            if let Some(holder) = p.holder.filter(|_| p.walk.is_some() || !p.wanted.is_any()) {
+                self.queues.decline_keys(p.queue, holder.unit);
+            }
             self.not_found(step, id, p, last_change);
             return None;
         };
@@ -198,9 +221,18 @@ impl GetHandler<'_> {
             self.refuse(step, id, &p, entry.position, Err(reason.into()));
             return None;
         }
-        if self
-            .transactions
-            .breaks_isolation(self.queues, &p.get, p.queue, sequence, &entry)
+        if q.is_key_busy(&p.wanted, sequence) {
+            self.queues.await_key(p.queue, sequence);
+            if let Some(lock) = p.lock {
+                self.connections.lock_again(self.queues, lock);
+            }
+            self.not_found(step, id, p, last_change);
+            return None;
+        }
+        if q.awaits_settlement(sequence, p.holder, p.get.wait_until.is_none())
+            || self
+                .transactions
+                .breaks_isolation(self.queues, &p.get, p.queue, sequence, &entry)
         {
             match (p.get.many, self.queues.get_mut(p.queue)) {
                 (Some(_), Some(q)) => q.suspects_mut().note_waiting_consumer(),
@@ -317,7 +349,7 @@ impl GetHandler<'_> {
             return Some(Unfinished::Again(p));
         }
         let q = self.queues.get(queue)?;
-        let entry = q.entry(sequence)?;
+        let mut entry = q.entry(sequence)?;
         if entry.is_expired(step.now) && !q.keeps_expired() {
             // It expired while it was read.
             self.unlock(queue, sequence);
@@ -332,6 +364,16 @@ impl GetHandler<'_> {
             self.unlock(queue, sequence);
             return Some(Unfinished::Again(p));
         }
+        if found.row.is_some()
+            && (self.queues.is_scanning_keys(queue)
+                || !q.is_within_reach(&p.wanted, sequence)
+                || q.is_key_busy(&p.wanted, sequence))
+        {
+            // An earlier message of its key has come or returned while this one was read.
+            self.unlock(queue, sequence);
+            return Some(Unfinished::Again(p));
+        }
+        entry.position = entry.position.max(q.predecessors_removed_at(sequence));
         if let Some(walk) = p.walk.as_deref_mut() {
             let descriptor = &found.message.descriptor;
             if !walk.confirm(sequence, descriptor, &entry, step.now) {
@@ -492,6 +534,9 @@ impl GetHandler<'_> {
             Some(unit) => {
                 self.queues.forget_marks(queue, sequence);
                 self.queues.hide(queue, sequence, State::Locked);
+                if let Some(holder) = p.holder {
+                    self.queues.claim_key(queue, sequence, holder);
+                }
                 self.transactions.note_locked(
                     self.catalog,
                     self.queues,
@@ -521,7 +566,8 @@ impl GetHandler<'_> {
                 self.lock_in_unit(unit, queue, sequence, row, report);
             }
         }
-        self.queues.count_get(queue, step.now);
+        self.queues
+            .count_delivery(queue, &found.message.descriptor, step.now);
         self.queues.watch(self.catalog, queue, Watched::Got);
         if let Source::Handle(handle) | Source::UnderCursor(handle) = p.get.source {
             self.connections

@@ -41,7 +41,7 @@ pub(crate) struct Removed {
 }
 
 impl MessageHandler<'_> {
-    /// Adds a message in its state; with its bytes, if they are in hand.
+    /// Adds a message in its state; with its bytes, if they are in hand. Without them the caller records its key first.
     pub(crate) fn insert(
         &mut self,
         queue: ObjectId,
@@ -50,6 +50,9 @@ impl MessageHandler<'_> {
         message: Option<Arc<Message>>,
     ) {
         self.journal.count_entered();
+        if let Some(message) = &message {
+            self.queues.add_key(queue, sequence, &message.descriptor);
+        }
         let known = message
             .as_ref()
             .and_then(|message| Known::of(&message.descriptor, &message.header));
@@ -78,8 +81,12 @@ impl MessageHandler<'_> {
             self.dead_letters.supervise(self.queues, queue);
         }
         if let Some(message) = message {
-            self.bodies
-                .insert(sequence, &entry, message, self.queues.backlog(queue));
+            self.bodies.insert(
+                sequence,
+                &entry,
+                message,
+                self.queues.backlog(queue, sequence),
+            );
         }
     }
 
@@ -121,7 +128,9 @@ impl MessageHandler<'_> {
 
     /// Takes a message off its queue. The caller moves it or logs its removal.
     pub(crate) fn take_off(&mut self, queue: ObjectId, sequence: Sequence) -> Option<Removed> {
-        let entry = self.queues.remove(queue, sequence)?;
+        // The caller has just written the removal, or writes it next.
+        let position = self.journal.position().next();
+        let entry = self.queues.remove(queue, sequence, position)?;
         self.dead_letters.forget(sequence);
         let message = self.bodies.remove(sequence, &entry);
         Some(Removed { entry, message })

@@ -2,14 +2,16 @@
 
 use std::sync::Arc;
 
-use ferrymq_objects::{Binding, Queue, Target};
+use ferrymq_objects::{Binding, DefaultInputUse, ModelQueue, Queue, Target};
 use ferrymq_selector::Selector;
-use ferrymq_types::{ObjectId, Position, ReasonCode};
+use ferrymq_types::{ObjectId, Position, QueueName, ReasonCode};
 
 use super::handler;
-use crate::api::{Answer, ConnectionId, Failure, ObjectName, OpenOptions, Opened, Reply, Step};
+use crate::api::{
+    Answer, ConnectionId, Failure, HandleId, ObjectName, OpenOptions, Opened, Reply, Step,
+};
 use crate::catalog::Catalog;
-use crate::connections::{Bound, Connections, check_open};
+use crate::connections::{Bound, Connections, QueueUse, check_open};
 use crate::dead_letters::DeadLetters;
 use crate::events::Events;
 use crate::handlers::provisioning::provisioning_handler;
@@ -73,14 +75,14 @@ impl OpenHandler<'_> {
             .next_handle(self.catalog, self.connections, connection)?;
         if let (Some(asked), Some(model)) = (dynamic_name, self.catalog.model(&name)) {
             let creator = (connection, handle);
-            name = ObjectName::local(provisioning_handler!(self).create_dynamic(
-                self.events,
-                step,
-                &model,
-                asked,
-                creator,
-            )?);
+            name = ObjectName::local(self.create(step, model, asked, creator)?);
             options.may_delete = true;
+            if self.connections.client_id(connection).is_some() {
+                self.catalog.mark_jms_queue(&name.queue);
+            }
+        }
+        if name.queue_manager.is_none() {
+            provisioning_handler!(self).complete_name(step, &name.queue);
         }
         let mut opened = Opened {
             handle,
@@ -88,7 +90,7 @@ impl OpenHandler<'_> {
             resolved_queue_manager: self.catalog.qmgr().attributes.name.to_string(),
         };
         let mut bound = None;
-        let queue = self.resolve_open(&name, options, &mut opened, &mut bound)?;
+        let queue = self.resolve_open(connection, &name, options, &mut opened, &mut bound)?;
         let input = options.input.map(|of| self.queues.actual_use(queue, of));
         let mut after = Position::ZERO;
         if let Some(id) = queue
@@ -115,15 +117,58 @@ impl OpenHandler<'_> {
         Ok((after, Reply::Opened(opened)))
     }
 
+    /// Creates a dynamic queue. A JMS temporary queue is private to its creator.
+    fn create(
+        &mut self,
+        step: &mut Step<'_>,
+        mut model: ModelQueue,
+        asked: &str,
+        creator: (ConnectionId, HandleId),
+    ) -> Result<QueueName, Failure> {
+        let is_jms = self.connections.is_jms(creator.0);
+        let is_private = is_jms && asked.ends_with('*');
+        // JMS allows several consumers, and the default model does not.
+        if is_private {
+            model.template.share = true;
+            model.template.default_input_use = DefaultInputUse::Shared;
+        }
+        if let Ok(name) = QueueName::new(asked.trim_end_matches(' '))
+            && self.catalog.is_reserved(&name, is_jms)
+        {
+            let text =
+                "the name is reserved for another application's temporary queue; choose another";
+            return Err(Failure::of(ReasonCode::OBJECT_ALREADY_EXISTS, &name).explained(text));
+        }
+        let name = provisioning_handler!(self).create_dynamic(
+            self.events,
+            step,
+            &model,
+            asked,
+            creator,
+        )?;
+        if is_private
+            && let Some(owner) = self.connections.as_owner(creator.0)
+            && let Ok(id) = self.catalog.local(&name)
+        {
+            self.catalog.set_owner(id, owner);
+        }
+        Ok(name)
+    }
+
     /// The local queue that an open comes to, if it comes to one.
     fn resolve_open(
         &mut self,
+        connection: ConnectionId,
         name: &ObjectName,
         options: OpenOptions,
         opened: &mut Opened,
         bound: &mut Option<Bound>,
     ) -> Result<Option<ObjectId>, Failure> {
         let reads = options.input.is_some() || options.browse || options.set;
+        let is_jms = self.connections.is_jms(connection);
+        if options.output && !reads && self.catalog.discards_replies(name, is_jms) {
+            return Ok(None);
+        }
         let mut queue = None;
         if options.output || !reads {
             queue = self.resolve_output(name, options, opened, bound)?;
@@ -131,6 +176,13 @@ impl OpenHandler<'_> {
         if reads {
             let id = self.queues.resolve_input(self.catalog, name)?;
             queue = Some(id);
+            let wanted = if options.input.is_some() || options.set {
+                QueueUse::Change
+            } else {
+                QueueUse::Browse
+            };
+            self.connections
+                .check_private(self.catalog, connection, (id, &name.queue), wanted)?;
             self.queues.check_sharing(id, options.input)?;
             if let Some(q) = self.queues.get(id) {
                 opened.resolved_queue = q.name().to_string();

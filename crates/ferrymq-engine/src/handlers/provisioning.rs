@@ -69,7 +69,7 @@ impl ProvisioningHandler<'_> {
             return Err(Failure::of(ReasonCode::DYNAMIC_Q_NAME_ERROR, &name));
         }
         let id = ObjectId::new(ID_BIT | number.get());
-        let definition = model.queue(id, name.clone(), step.now);
+        let definition = model.queue(id, self.catalog.storable(&name), step.now);
         self.catalog
             .insert_dynamic(&definition, is_temporary.then_some(creator));
         if self.adopt(&definition, step.now) {
@@ -106,6 +106,7 @@ impl ProvisioningHandler<'_> {
         }
         let id = ObjectId::new(ID_BIT | self.journal.next_sequence().get());
         definition.base.id = id;
+        definition.base.name = self.catalog.storable(&definition.base.name);
         self.catalog.insert_dynamic(&definition, None);
         self.adopt(&definition, now);
         let q = self
@@ -114,6 +115,15 @@ impl ProvisioningHandler<'_> {
             .ok_or(ReasonCode::UNEXPECTED_ERROR)?;
         let change = q.row_change();
         Ok((definition, change))
+    }
+
+    /// Stores the application's name for a dynamic queue that was created under its adapted name.
+    pub(crate) fn complete_name(&mut self, step: &mut Step<'_>, name: &QueueName) {
+        if let Some(definition) = self.catalog.complete_name(name) {
+            self.adopt(&definition, step.now);
+            self.queues
+                .write_queue_row(self.journal, step, definition.base.id);
+        }
     }
 
     /// The name of a new dynamic queue, and a number that no other has.

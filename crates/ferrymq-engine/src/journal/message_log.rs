@@ -307,6 +307,9 @@ impl Journal {
 /// A queue name for an account entry, from text that nobody checked: what no name may have becomes `_`.
 #[must_use]
 pub fn account_name(queue: &str) -> QueueName {
+    if let Ok(name) = QueueName::new(queue) {
+        return name.reduced();
+    }
     let clean: String = queue
         .trim_end_matches(' ')
         .chars()

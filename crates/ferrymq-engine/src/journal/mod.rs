@@ -10,6 +10,7 @@ mod message_log;
 mod outcomes;
 mod recovery;
 mod resumption;
+mod retention;
 mod spares;
 
 use std::collections::BTreeMap;
@@ -27,6 +28,7 @@ use spares::Spares;
 pub use message_log::account_name;
 pub(crate) use message_log::{Detail, IMPORTED, Note, PUBLISHED};
 pub(crate) use outcomes::earlier;
+pub(crate) use retention::Producer;
 
 #[derive(Debug, Default)]
 pub(crate) struct Journal {

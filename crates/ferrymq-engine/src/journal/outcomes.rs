@@ -1,13 +1,14 @@
 //! How units of work ended, and puts with a token: kept for a while, for whoever lost the answer (invariants A6, I1).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use ferrymq_types::{Change, Position, Timestamp, UnitOfWorkId, UnitOfWorkOutcome, UnitOfWorkRow};
 
 use super::Journal;
-use crate::api::{Reply, ScopedId, Step, id_range};
+use super::retention::{Key, Producer, Retention};
+use crate::api::{ConnectionId, Reply, ScopedId, Step, id_range};
 use crate::limits::{CHANGES_PER_WRITE_SET, OUTCOME_KEPT, OUTCOME_SCAN_INTERVAL};
-use crate::ordered::Ordered;
 
 /// The row whose time is [`Outcomes::horizon`]. It is written only when outcomes are forgotten early.
 const HORIZON_ROW: UnitOfWorkId = UnitOfWorkId::new(*b"\0outcome horizon");
@@ -25,7 +26,11 @@ pub(crate) struct Outcome {
 #[derive(Debug, Default)]
 pub(crate) struct Outcomes {
     by_id: BTreeMap<UnitOfWorkId, Outcome>,
-    by_time: Ordered<(Timestamp, UnitOfWorkId), ()>,
+    retention: Retention,
+    /// When an outcome was last dropped early, and its age.
+    last_dropped: Option<(Timestamp, Duration)>,
+    /// The age at which early dropping began, until it is logged.
+    unreported: Option<Duration>,
     /// Rows to delete with the next write set.
     forgotten: Vec<UnitOfWorkId>,
     scanned: Timestamp,
@@ -61,24 +66,24 @@ impl Outcomes {
             .collect()
     }
 
-    pub(crate) fn len(&self) -> usize {
-        self.by_id.len()
-    }
-
     /// The queue manager starts.
     pub(crate) fn start(&mut self, now: Timestamp) {
         self.started = now;
-        // Earlier runs forgot in order of age, and nothing younger than `OUTCOME_KEPT` without storing the horizon.
-        let oldest = self.by_time.first().map_or(now, |((time, _), ())| time);
+        // Earlier runs stored the horizon, or forgot in order of age and nothing younger than `OUTCOME_KEPT`.
+        let oldest = self.retention.oldest().map_or(now, |(time, _)| time);
         self.horizon = self.horizon.max(oldest.min(earlier(now, OUTCOME_KEPT)));
     }
 
-    pub(crate) fn insert(&mut self, row: UnitOfWorkRow, position: Position, written: bool) {
+    pub(super) fn recover(&mut self, row: UnitOfWorkRow) {
         if row.id == HORIZON_ROW {
             self.horizon = self.horizon.max(row.time);
             return;
         }
-        self.by_time.insert((row.time, row.id), ());
+        self.retention.recover((row.time, row.id));
+        self.insert(row, Position::ZERO, true);
+    }
+
+    fn insert(&mut self, row: UnitOfWorkRow, position: Position, written: bool) {
         self.by_id.insert(
             row.id,
             Outcome {
@@ -89,10 +94,24 @@ impl Outcomes {
         );
     }
 
-    fn forget_first(&mut self) {
-        let Some(((time, id), ())) = self.by_time.pop_first() else {
-            return;
-        };
+    /// The age at which an outcome was last dropped early, unless that was long ago.
+    fn shortened_window(&self, now: Timestamp) -> Option<Duration> {
+        let (at, age) = self.last_dropped?;
+        (now.since(at) < OUTCOME_KEPT).then_some(age)
+    }
+
+    fn forget_early(&mut self, key: Key, now: Timestamp) {
+        let age = now.since(key.0).min(OUTCOME_KEPT);
+        if self.shortened_window(now).is_none() {
+            self.unreported = Some(age);
+        }
+        self.last_dropped = Some((now, age));
+        self.horizon_unwritten = true;
+        self.forget(key);
+    }
+
+    fn forget(&mut self, (time, id): Key) {
+        self.retention.remove((time, id));
         self.horizon = self.horizon.max(time);
         if self
             .by_id
@@ -105,7 +124,7 @@ impl Outcomes {
 
     /// When old ones are to be looked for.
     pub(crate) fn due(&self) -> Option<Timestamp> {
-        let ((oldest, _), ()) = self.by_time.first()?;
+        let (oldest, _) = self.retention.oldest()?;
         let due = oldest.max(self.started).saturating_add(OUTCOME_KEPT);
         Some(due.max(self.scanned.saturating_add(OUTCOME_SCAN_INTERVAL)))
     }
@@ -129,7 +148,7 @@ impl Outcomes {
 }
 
 /// The time `by` before `now`.
-pub(crate) fn earlier(now: Timestamp, by: core::time::Duration) -> Timestamp {
+pub(crate) fn earlier(now: Timestamp, by: Duration) -> Timestamp {
     let by = u64::try_from(by.as_millis()).unwrap_or(u64::MAX);
     Timestamp::from_millis(now.as_millis().saturating_sub(by))
 }
@@ -142,12 +161,27 @@ impl Journal {
         row: UnitOfWorkRow,
         position: Position,
         written: bool,
+        producer: Producer,
     ) {
-        self.outcomes.insert(row, position, written);
-        while self.outcomes.len() > self.limits.outcomes_max {
-            self.outcomes.horizon_unwritten = true;
-            self.outcomes.forget_first();
+        let (outcomes, now) = (&mut self.outcomes, row.time);
+        outcomes.retention.insert((now, row.id), producer);
+        outcomes.insert(row, position, written);
+        while let Some(key) = outcomes.retention.next_excess(self.limits.outcomes_max) {
+            outcomes.forget_early(key, now);
         }
+    }
+
+    pub(crate) fn note_orderly_close(&mut self, connection: ConnectionId) {
+        self.outcomes.retention.note_closed(connection);
+    }
+
+    /// How long the outcomes of the busiest producer are kept.
+    pub(crate) fn outcome_window(&self, now: Timestamp) -> Duration {
+        self.outcomes.shortened_window(now).unwrap_or(OUTCOME_KEPT)
+    }
+
+    pub(crate) const fn take_shortened_window(&mut self) -> Option<Duration> {
+        self.outcomes.unreported.take()
     }
 
     /// Forgets what is past its time, with a write set for what has rows.
@@ -160,10 +194,10 @@ impl Journal {
             self.outcomes.horizon = step.now;
         }
         self.outcomes.scanned = step.now;
-        while let Some(((time, _), ())) = self.outcomes.by_time.first()
+        while let Some((time, id)) = self.outcomes.retention.oldest()
             && time.saturating_add(OUTCOME_KEPT) <= step.now
         {
-            self.outcomes.forget_first();
+            self.outcomes.forget((time, id));
         }
         while !self.outcomes.forgotten.is_empty() {
             self.write(step, Vec::new());

@@ -33,6 +33,6 @@ impl Journal {
     }
 
     pub(crate) fn recover_outcome(&mut self, row: UnitOfWorkRow) {
-        self.outcomes.insert(row, Position::ZERO, true);
+        self.outcomes.recover(row);
     }
 }

@@ -1,9 +1,20 @@
 //! What gets and browses ask of a message, in the form in which it is looked up.
 
-use ferrymq_types::Message;
+use ferrymq_types::{Message, UnitOfWorkId};
 
 use crate::api::MatchIds;
 use crate::entry::{Entry, Member, hash_id};
+
+/// Which messages of a queue with `ORDERKEY` a request sees.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reach {
+    /// Blocked ones too.
+    All,
+    /// The next of each key that is free, or that this unit of work holds.
+    Get(Option<UnitOfWorkId>),
+    /// A get of particular messages sees all, and waits while the key of its first match is busy.
+    ById(Option<UnitOfWorkId>),
+}
 
 /// Which messages are wanted, ready to be looked up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -13,6 +24,7 @@ pub(crate) struct Wanted {
     pub(crate) correlation: Option<u32>,
     /// Of messages in groups only those whose group is all there. `MQGMO_ALL_MSGS_AVAILABLE`.
     pub(crate) complete: bool,
+    pub(crate) reach: Reach,
 }
 
 impl Wanted {
@@ -29,6 +41,7 @@ impl Wanted {
             message_id: ids.message_id.map(|id| hash_id(id.as_bytes())),
             correlation: ids.correlation_id.map(|id| hash_id(id.as_bytes())),
             complete: false,
+            reach: Reach::All,
         }
     }
 

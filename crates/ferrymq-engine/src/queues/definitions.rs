@@ -73,9 +73,11 @@ impl Queues {
             .definition
             .as_ref()
             .is_none_or(|d| d.delivery_sequence != definition.delivery_sequence);
+        let rekey = state.order_key() != definition.order_key()
+            || state.keys.is_some() != definition.order_key().is_some();
         let mut could_trigger = false;
         let mut attendance_changed = false;
-        if state.definition.as_deref() != Some(definition) {
+        if state.definition.as_deref() != Some(definition) || state.name.as_str() != name.as_str() {
             let was_used = state
                 .definition
                 .as_deref()
@@ -106,8 +108,11 @@ impl Queues {
                 }
             }
         }
+        if rekey {
+            self.change_order_key(id);
+        }
         Adopted {
-            could_trigger,
+            could_trigger: could_trigger || rekey,
             reordered: reorder,
             attendance_changed,
         }

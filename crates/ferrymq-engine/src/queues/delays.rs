@@ -44,6 +44,7 @@ impl Queues {
             entry.state = State::Delayed;
             entry.due = Some(due);
         });
+        q.announce_offers(&mut self.woken, &mut self.released);
         let Some(entry) = delayed else { return };
         self.delayed.insert((due, queue, sequence), ());
         if let (Some(at), false) = (entry.expires_at, keeps_expired) {

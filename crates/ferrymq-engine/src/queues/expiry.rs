@@ -62,6 +62,7 @@ impl Queues {
     pub(crate) fn clamp(&mut self, now: Timestamp) {
         let latest = now.saturating_add(EXPIRY_SCAN_INTERVAL);
         self.expiry_scan = self.expiry_scan.min(latest);
+        self.clamp_key_work(now);
     }
 
     /// The next expired messages, if a scan is due.

@@ -109,6 +109,9 @@ impl Queues {
     /// The next get, in order of arrival, that waits for a message like this one; none if it is not available any more.
     pub(crate) fn next_waiter(&self, woken: Woken, last: Option<u64>) -> Option<(u64, RequestId)> {
         let q = self.by_id.get(&woken.queue)?;
+        if q.waiters.is_empty() || (!q.waiters.has_gets_by_id() && q.is_blocked(woken.key)) {
+            return None;
+        }
         q.next_of(&q.waiters, woken.key, last)
     }
 

@@ -63,6 +63,7 @@ impl Queues {
             entry.state = state;
             due = entry.due.take();
         });
+        q.announce_offers(&mut self.woken, &mut self.released);
         if let Some(at) = hidden.and_then(|entry| entry.expires_at) {
             self.expiry.remove((at, queue, sequence));
         }
@@ -171,6 +172,7 @@ impl Queues {
             priority: entry.priority,
             triggers,
         });
+        q.announce_offers(&mut self.woken, &mut self.released);
         if let (Some(at), false) = (entry.expires_at, q.keeps_expired) {
             self.expiry.insert((at, queue, sequence), ());
         }
@@ -182,11 +184,22 @@ impl Queues {
         })
     }
 
-    /// Takes a message off its queue and out of all indexes.
-    pub(crate) fn remove(&mut self, queue: ObjectId, sequence: Sequence) -> Option<Entry> {
+    /// Takes a message off its queue and out of all indexes. The write set that removes its row is not later than `position`.
+    pub(crate) fn remove(
+        &mut self,
+        queue: ObjectId,
+        sequence: Sequence,
+        position: Position,
+    ) -> Option<Entry> {
         let q = self.by_id.get_mut(&queue)?;
         let entry = q.remove(sequence)?;
         let is_marked = q.marks.is_some();
+        let was_stalled = entry.state != State::Locked && q.stalled() > 0;
+        if let Some(keys) = &mut q.keys {
+            let stored = Some(position).filter(|_| entry.is_persistent());
+            keys.remove(sequence, stored.unwrap_or(Position::ZERO));
+            q.announce_offers(&mut self.woken, &mut self.released);
+        }
         // A full queue is said to be full again after it drained to four fifths.
         if q.full_reported
             && let Some(definition) = &q.definition
@@ -199,6 +212,9 @@ impl Queues {
         }
         if let Some(due) = entry.due {
             self.no_longer_delayed(queue, sequence, due);
+        }
+        if was_stalled {
+            self.check_trigger(queue, Cause::Closed);
         }
         if is_marked {
             self.forget_marks(queue, sequence);

@@ -19,6 +19,7 @@ mod facts;
 mod faults;
 mod groups;
 mod held;
+mod keys;
 mod listing;
 mod loop_guard;
 mod marks;
@@ -43,14 +44,16 @@ use ferrymq_types::{ObjectId, Position, Sequence, Timestamp};
 use crate::entry::Entry;
 use crate::ordered::Ordered;
 use facts::Arrival;
+use keys::KeyWork;
 use marks::Lapses;
 
-pub(crate) use criteria::Wanted;
+pub(crate) use criteria::{Reach, Wanted};
 pub(crate) use dead_groups::{Attended, Attention, HEADERLESS, Known};
 pub(crate) use definitions::Undefined;
 pub(crate) use dump::dump_item;
 pub(crate) use facts::Woken;
 pub(crate) use held::{EXPIRED, Failed, Leaving};
+pub(crate) use keys::{Holder, KeyScan, Style};
 pub(crate) use loop_guard::goes_in_circles;
 pub(crate) use messages::Available;
 pub(crate) use performance::Watched;
@@ -73,6 +76,7 @@ pub(crate) struct Queues {
     delayed: Ordered<(Timestamp, ObjectId, Sequence), ()>,
     /// When marks of browses lapse.
     lapses: Lapses,
+    key_work: KeyWork,
     /// Queues in strict order whose first delayed message changed in this step.
     released: BTreeSet<ObjectId>,
     /// Queues whose waiting browses are to look again: more of them can be seen, though no message came.
@@ -111,10 +115,15 @@ impl Queues {
     }
 
     pub(crate) fn next_tick(&self) -> Option<Timestamp> {
-        [self.lapses.next(), self.expiry_due(), self.redelivery_due()]
-            .into_iter()
-            .flatten()
-            .min()
+        [
+            self.lapses.next(),
+            self.expiry_due(),
+            self.redelivery_due(),
+            self.key_work_due(),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 
     #[cfg(test)]

@@ -61,7 +61,10 @@ impl Queues {
         // Without one a cluster is still to choose.
         let me = || catalog.qmgr().attributes.name.clone();
         let queue_manager = QueueManagerName::new(&sent.remote_queue_manager);
-        let place = (name, queue_manager.unwrap_or_else(|_| me()));
+        let place = (
+            catalog.storable(&name),
+            queue_manager.unwrap_or_else(|_| me()),
+        );
         let outer = &row.descriptor;
         let row = MessageRow {
             descriptor: MessageDescriptor {

@@ -15,6 +15,7 @@ use super::dead_groups::{Attended, DeadGroups};
 use super::delays::is_strict;
 use super::groups::GroupedMessages;
 use super::held::Held;
+use super::keys::KeyIndex;
 use super::marks::Marks;
 use super::performance::Performance;
 use super::read_ahead::ReadAhead;
@@ -54,6 +55,9 @@ pub(crate) struct QueueState {
     /// Messages that anybody may get, and those of them that are in groups.
     resting: RestingMessages,
     grouped: Option<Box<GroupedMessages>>,
+    /// Set while it has an `ORDERKEY`.
+    pub(super) keys: Option<Box<KeyIndex>>,
+    pub(super) unordered_reported: bool,
     /// All others: few, since each belongs to a unit of work, a channel or a request, or is damaged or poison.
     held: Ordered<Sequence, Entry>,
     /// Gets that wait for a message, and browses that do.
@@ -122,6 +126,8 @@ impl QueueState {
             closed: false,
             resting: RestingMessages::default(),
             grouped: None,
+            keys: None,
+            unordered_reported: false,
             held: Ordered::default(),
             waiters: Waiters::default(),
             browsers: Waiters::default(),
@@ -289,7 +295,11 @@ impl QueueState {
 
     pub(crate) fn available_len(&self) -> usize {
         let grouped = self.grouped.as_ref().map_or(0, |grouped| grouped.len());
-        self.resting.len().saturating_add(grouped)
+        let keyed = self.keyed().map_or(0, RestingMessages::len);
+        self.resting
+            .len()
+            .saturating_add(grouped)
+            .saturating_add(keyed)
     }
 
     /// Notes that a write set changed this queue.
@@ -353,6 +363,7 @@ impl QueueState {
         self.resting
             .get(sequence)
             .or_else(|| self.grouped.as_ref()?.get(sequence))
+            .or_else(|| self.keyed()?.get(sequence))
     }
 
     /// A message that can be had.
@@ -360,6 +371,7 @@ impl QueueState {
         self.resting
             .get_at(key)
             .or_else(|| self.grouped.as_ref()?.get_at(key))
+            .or_else(|| self.keyed()?.get_at(key))
     }
 
     /// Adds a message in its state.
@@ -375,12 +387,27 @@ impl QueueState {
         if entry.state == State::Available {
             let key = self.key(sequence, entry.priority);
             match entry.group {
-                None => self.resting.insert(key, &entry),
+                None => self.ready_index(sequence).insert(key, &entry),
                 Some(member) => self.grouped().insert(key, &entry, member),
             }
         } else {
             self.keep_delayed(sequence, &entry);
             self.held.insert(sequence, entry);
+        }
+        self.track_key(sequence, &entry);
+    }
+
+    fn track_key(&mut self, sequence: Sequence, entry: &Entry) {
+        if let Some(keys) = &mut self.keys {
+            keys.track(sequence, entry);
+        }
+    }
+
+    /// Where an available message that is in no group belongs.
+    fn ready_index(&mut self, sequence: Sequence) -> &mut RestingMessages {
+        match self.keys.as_mut().filter(|keys| keys.contains(sequence)) {
+            Some(keys) => keys.ready_mut(),
+            None => &mut self.resting,
         }
     }
 
@@ -444,7 +471,8 @@ impl QueueState {
 
     /// Takes a message out of those that anybody may get.
     fn remove_resting(&mut self, sequence: Sequence) -> Option<Entry> {
-        if let Some(entry) = self.resting.remove(sequence) {
+        let keyed = || self.keys.as_mut()?.ready_mut().remove(sequence);
+        if let Some(entry) = self.resting.remove(sequence).or_else(keyed) {
             return Some(entry);
         }
         let entry = self.grouped.as_mut()?.remove(sequence)?;
@@ -503,6 +531,7 @@ impl QueueState {
                 }
                 self.tally(Some(before), Some(changed.state));
                 self.keep_delayed(sequence, &changed);
+                self.track_key(sequence, &changed);
                 return Some(changed);
             }
             self.remove_held(sequence);
@@ -537,7 +566,9 @@ impl QueueState {
     pub(crate) fn reorder(&mut self) {
         let mut before = std::mem::take(&mut self.resting);
         let grouped = self.grouped.take();
-        for (sequence, entry) in before.drain() {
+        let keyed = self.keys.as_mut().map(|keys| keys.ready_mut());
+        let mut keyed = keyed.map(std::mem::take).unwrap_or_default();
+        for (sequence, entry) in before.drain().chain(keyed.drain()) {
             self.recover(sequence, &entry);
         }
         for (sequence, entry) in grouped.into_iter().flat_map(|grouped| grouped.drain()) {
@@ -557,13 +588,16 @@ impl QueueState {
     pub(crate) fn recover(&mut self, sequence: Sequence, entry: &Entry) {
         let key = self.key(sequence, entry.priority);
         match entry.group {
-            None => self.resting.insert_unfiled(key, entry),
+            None => self.ready_index(sequence).insert_unfiled(key, entry),
             Some(member) => self.grouped().insert_unfiled(key, entry, member),
         }
     }
 
     pub(crate) fn recovered(&mut self) {
         self.resting.file_all();
+        if let Some(keys) = &mut self.keys {
+            keys.rebuild();
+        }
         if let Some(grouped) = &mut self.grouped {
             grouped.file_all();
         }
@@ -602,7 +636,11 @@ impl QueueState {
         not: &BTreeSet<Sequence>,
     ) -> Option<Key> {
         let plain = if wanted.is_member(None) {
-            self.resting.find(wanted, after, not)
+            let keyed = self
+                .keys
+                .as_ref()
+                .and_then(|keys| keys.find(wanted, after, not));
+            first_of(self.resting.find(wanted, after, not), keyed, |key| *key)
         } else {
             None
         };
@@ -665,7 +703,10 @@ impl QueueState {
     ) -> impl Iterator<Item = (Sequence, Entry)> {
         let grouped = self.grouped.iter();
         let grouped = grouped.flat_map(move |grouped| grouped.by_sequence(from));
-        merged(self.resting.by_sequence(from), grouped, |(sequence, _)| {
+        let keyed = self.keyed().into_iter();
+        let keyed = keyed.flat_map(move |keyed| keyed.by_sequence(from));
+        let others = merged(grouped, keyed, |(sequence, _)| *sequence);
+        merged(self.resting.by_sequence(from), others, |(sequence, _)| {
             *sequence
         })
     }
@@ -676,14 +717,18 @@ impl QueueState {
             .grouped
             .as_ref()
             .and_then(|grouped| grouped.up_to(last));
-        self.resting.up_to(last).max(grouped)
+        let keyed = self.keyed().and_then(|keyed| keyed.up_to(last));
+        self.resting.up_to(last).max(grouped).max(keyed)
     }
 
     /// The messages behind `from`, in the order of delivery, with the bytes of each.
     pub(super) fn upcoming(&self, from: Key) -> impl Iterator<Item = (Key, u32)> {
         let grouped = self.grouped.iter();
         let grouped = grouped.flat_map(move |grouped| grouped.upcoming(from));
-        merged(self.resting.upcoming(from), grouped, |(key, _)| *key)
+        let keyed = self.keyed().into_iter();
+        let keyed = keyed.flat_map(move |keyed| keyed.upcoming(from));
+        let others = merged(grouped, keyed, |(key, _)| *key);
+        merged(self.resting.upcoming(from), others, |(key, _)| *key)
     }
 
     /// The messages that can be had, or will be when they are due, and expire.
@@ -693,13 +738,20 @@ impl QueueState {
             let at = entry.expires_at.filter(|_| entry.state == State::Delayed);
             Some((at?, sequence))
         });
-        self.resting.expiring().chain(grouped).chain(delayed)
+        let keyed = self.keyed().into_iter().flat_map(RestingMessages::expiring);
+        self.resting
+            .expiring()
+            .chain(grouped)
+            .chain(keyed)
+            .chain(delayed)
     }
 
     /// When the oldest message that is available was put: the first of each priority is looked at.
     pub(crate) fn oldest(&self) -> Option<Timestamp> {
         let grouped = self.grouped.as_ref().and_then(|grouped| grouped.oldest());
-        first_of(self.resting.oldest(), grouped, |time| *time)
+        let keyed = self.keyed().and_then(RestingMessages::oldest);
+        let all = [self.resting.oldest(), grouped, keyed];
+        all.into_iter().flatten().min()
     }
 }
 

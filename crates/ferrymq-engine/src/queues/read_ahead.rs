@@ -28,9 +28,9 @@ pub(crate) struct ReadAhead {
 }
 
 impl Queues {
-    /// The messages of a queue beside its newest one.
-    pub(crate) fn backlog(&self, queue: ObjectId) -> u64 {
-        self.get(queue).map_or(0, |q| q.depth().saturating_sub(1))
+    /// About how many messages are delivered before this new one.
+    pub(crate) fn backlog(&self, queue: ObjectId, sequence: Sequence) -> u64 {
+        self.get(queue).map_or(0, |q| q.backlog_of(sequence))
     }
 
     /// A get found a message that is not in memory. Read-ahead restarts there if it is outside the last batch, as one of a higher

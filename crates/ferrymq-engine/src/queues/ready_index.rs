@@ -210,6 +210,12 @@ impl RestingMessages {
         Some(self.whole(sequence, resting))
     }
 
+    /// The place of a message in the order of delivery.
+    pub(super) fn locate(&self, sequence: Sequence) -> Option<Key> {
+        let mut ranks = self.ranks.iter().zip(0..);
+        ranks.find_map(|(map, rank)| map.get(sequence).map(|_| Key { rank, sequence }))
+    }
+
     pub(super) fn get_at(&self, key: Key) -> Option<Entry> {
         let resting = self.ranks.get(usize::from(key.rank))?.get(key.sequence)?;
         Some(self.whole(key.sequence, resting))

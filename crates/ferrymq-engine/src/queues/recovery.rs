@@ -42,6 +42,7 @@ impl Queues {
         row: &MessageRow,
     ) {
         let state = self.queue_state(queue);
+        state.add_key(sequence, &row.descriptor);
         state.recover(sequence, entry);
         state.add_dead(sequence, entry, Known::of(&row.descriptor, &row.header));
         if let (Some(at), false) = (entry.expires_at, state.keeps_expired) {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use ferrymq_deadletter::Sample;
 use ferrymq_objects::Usage;
-use ferrymq_types::{ObjectId, Position};
+use ferrymq_types::{ObjectId, Position, QueueName};
 
 use super::Queues;
 use super::queue::QueueState;
@@ -38,10 +38,11 @@ impl Queues {
     ) -> (Position, Reply) {
         let mut position = Position::ZERO;
         let mut queues = BTreeMap::new();
-        let wanted = self
-            .by_id
-            .values()
-            .filter(|q| q.definition.is_some() && q.name.as_str().starts_with(beginning));
+        let whole = QueueName::mq_form(beginning);
+        let wanted = self.by_id.values().filter(|q| {
+            q.definition.is_some()
+                && (q.name.as_str().starts_with(beginning) || q.name.mq_name() == whole)
+        });
         for q in wanted {
             position = position.max(q.last_change);
             let channel = u32::from(q.sender.is_some());

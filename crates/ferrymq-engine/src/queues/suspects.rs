@@ -11,7 +11,7 @@ use crate::catalog::Catalog;
 #[derive(Debug, Default)]
 pub(crate) struct Suspects {
     messages: BTreeMap<Sequence, Suspect>,
-    /// A consumer waits because of one.
+    /// A consumer waits because of one, or for its own settlement on a queue with `ORDERKEY`.
     consumer_waits: bool,
 }
 

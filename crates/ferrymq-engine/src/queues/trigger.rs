@@ -99,12 +99,21 @@ impl QueueState {
 
     /// Messages that count for the trigger: those that nobody can get, or not yet, do not.
     pub(crate) fn counted(&self) -> u64 {
-        match &self.trigger {
+        let counted = match &self.trigger {
             Some(trigger) if trigger.minimum > Priority::default() => trigger.above,
             Some(_) | None => self
                 .depth()
                 .saturating_sub(self.stuck())
                 .saturating_sub(self.delayed()),
+        };
+        match self.stalled() {
+            0 => counted,
+            stalled => {
+                let out_of_reach = stalled
+                    .saturating_add(self.stuck())
+                    .saturating_add(self.delayed());
+                counted.min(self.depth().saturating_sub(out_of_reach))
+            }
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::criteria::Wanted;
+use super::criteria::{Reach, Wanted};
 use crate::api::RequestId;
 use crate::entry::{Entry, hash_id};
 
@@ -38,6 +38,8 @@ pub(crate) struct Waiters {
     filed: BTreeSet<(Filed, u64, RequestId)>,
     /// How many want something of the group.
     of_groups: usize,
+    /// How many have [`Reach::ById`].
+    by_id: usize,
 }
 
 impl Filed {
@@ -53,6 +55,9 @@ impl Waiters {
     pub(crate) fn insert(&mut self, wanted: &Wanted, arrival: u64, id: RequestId) {
         let filed = file(wanted);
         let new = self.filed.insert((filed, arrival, id));
+        if new && matches!(wanted.reach, Reach::ById(_)) {
+            self.by_id = self.by_id.saturating_add(1);
+        }
         self.of_groups = self
             .of_groups
             .saturating_add(usize::from(new && filed.is_of_group()));
@@ -61,6 +66,9 @@ impl Waiters {
     pub(crate) fn remove(&mut self, wanted: &Wanted, arrival: u64, id: RequestId) {
         let filed = file(wanted);
         let was = self.filed.remove(&(filed, arrival, id));
+        if was && matches!(wanted.reach, Reach::ById(_)) {
+            self.by_id = self.by_id.saturating_sub(1);
+        }
         self.of_groups = self
             .of_groups
             .saturating_sub(usize::from(was && filed.is_of_group()));
@@ -75,6 +83,10 @@ impl Waiters {
             .collect();
         all.sort_unstable();
         all.into_iter().map(|(_, id)| id).collect()
+    }
+
+    pub(super) const fn has_gets_by_id(&self) -> bool {
+        self.by_id > 0
     }
 
     pub(crate) fn len(&self) -> usize {

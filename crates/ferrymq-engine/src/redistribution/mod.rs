@@ -74,6 +74,7 @@ fn takes_part(catalog: &Catalog, queue: &QueueState) -> bool {
         definition.definition_type == DefinitionType::Predefined
             && catalog.qmgr().usage_of(definition) == Usage::Normal
             && definition.base.is_shared()
+            && definition.order_key().is_none()
             && !catalog.keeps_failed(definition)
             && !definition.base.name.as_str().starts_with("SYSTEM.")
     }) && !queue.is_strict()

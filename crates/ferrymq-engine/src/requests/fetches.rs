@@ -14,6 +14,8 @@ use crate::queues::Leaving;
 pub(crate) enum RowsFor {
     /// The selector of a get or a browse.
     Walk(RequestId),
+    /// The keys of a queue whose `ORDERKEY` has changed.
+    Keys(ObjectId),
     /// A page of a move.
     Move(RequestId),
     /// Messages that must leave their queue.

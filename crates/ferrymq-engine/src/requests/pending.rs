@@ -14,7 +14,7 @@ use crate::api::{
 };
 use crate::connections::{BrowseLock, BrowseMove};
 use crate::entry::Key;
-use crate::queues::Wanted;
+use crate::queues::{Holder, Wanted};
 
 /// A request that is not answered yet.
 #[allow(
@@ -224,6 +224,8 @@ pub(crate) struct PendingGet {
     pub(crate) name: QueueName,
     pub(crate) queue: ObjectId,
     pub(crate) wanted: Wanted,
+    /// Who holds the keys of the messages that it locks.
+    pub(crate) holder: Option<Holder>,
     /// The message under a cursor: no other.
     pub(crate) only: Option<Cursor>,
     /// It was locked by the handle's browse, and is so again if the get fails.

@@ -284,6 +284,23 @@ impl Requests {
         }
     }
 
+    /// Other messages of a queue are within reach now, so all its walks begin anew. Returns the gets that must look again.
+    pub(crate) fn restart_gets(&mut self, queue: ObjectId) -> Vec<RequestId> {
+        self.parked.retain(|(of, ..), _| *of != queue);
+        let mut gets = Vec::new();
+        for (id, pending) in &mut self.pending {
+            if let Pending::Get(p) = pending
+                && p.queue == queue
+            {
+                if let Some(walk) = &mut p.walk {
+                    walk.restart();
+                }
+                gets.extend(p.fetch.is_none().then_some(*id));
+            }
+        }
+        gets
+    }
+
     /// Applies the selector of a request to the rows that it waited for, and resumes it.
     pub(crate) fn resume_with_rows(
         &mut self,
@@ -391,6 +408,7 @@ pub(crate) fn walk_on(
         let entry = q.available(key).filter(|entry| {
             wanted.may_be(entry)
                 && q.is_in_order(wanted, entry)
+                && q.is_within_reach(wanted, key.sequence)
                 && !rejected.contains(&key.sequence)
         });
         let Some(entry) = entry else {

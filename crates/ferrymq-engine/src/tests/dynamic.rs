@@ -136,7 +136,7 @@ fn a_dynamic_queue_is_called_as_asked() {
     check("A B", bad);
     check(" ", bad);
     check("A\u{e9}*", bad);
-    check(&"A".repeat(49), bad);
+    check(&"A".repeat(256), bad);
     check("A", taken);
     check("AL", taken);
     check("R", taken);

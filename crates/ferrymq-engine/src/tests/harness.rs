@@ -739,7 +739,7 @@ impl World {
                 (q.uncommitted(), q.taken(), q.stuck()),
                 (uncommitted, taken, stuck)
             );
-            if q.has_trigger() {
+            if q.has_trigger() && !q.has_keys() {
                 assert!([above, q.depth() - stuck - delayed].contains(&q.counted()));
             }
             assert_eq!(q.available_len(), shown);

@@ -280,3 +280,18 @@ fn regression_a_message_arrives_without_the_undo_state_of_its_sender() {
     let (_, got) = bench.w.get(get("U"));
     assert_eq!(got.message.descriptor.failure.as_deref(), Some(&expected));
 }
+
+#[test]
+fn an_ordered_queue_keeps_its_messages() {
+    let mut bench = bench();
+    bench.define(
+        "QM1",
+        ObjectKind::LocalQueue,
+        "K",
+        &[("ORDERKEY", text("*"))],
+    );
+    offer(&mut bench, "QM2", "K", Readiness::Waiting);
+    bench.w.put(put("K", "x"));
+    pass(&mut bench, MOVE_REST.saturating_add(PRESENCE_INTERVAL));
+    assert_eq!((bench.waiting(), bench.w.depth("K")), ([0, 0, 0], 1));
+}

@@ -61,7 +61,10 @@ impl Topics {
         let open = connections.queues_open(connection);
         let open = open.saturating_add(self.open(connection));
         if open as u64 >= u64::from(catalog.qmgr().attributes.max_handles) {
-            return Err(ReasonCode::HANDLE_NOT_AVAILABLE.into());
+            let text = format!(
+                "the connection has {open} handles, two for each subscriber; close some, or raise MAXHANDS of the queue manager"
+            );
+            return Err(Failure::from(ReasonCode::HANDLE_NOT_AVAILABLE).explained(&text));
         }
         // A number that a refusal uses up is missed by nobody.
         Ok(connections.next_handle())

@@ -36,6 +36,7 @@ pub(crate) use names::{
     DURABLE_QUEUES, NON_DURABLE_QUEUES, PublishedTo, is_managed, resolve_topic, topic_of_alias,
     topic_of_arrival,
 };
+pub use names::{TEMPORARY_TOPIC_PREFIX, is_temporary_topic};
 pub(crate) use retained::PERSISTENCE_PROPERTY;
 pub(crate) use subscription::{Origin, Subscription};
 
@@ -117,6 +118,15 @@ impl Topics {
     /// The attributes that a topic has or inherits.
     pub(crate) fn attributes(&self, topic: &str) -> &Arc<TopicAttributes> {
         self.tree.attributes(topic)
+    }
+
+    /// The levels of a topic that a subscription must name before its first wildcard.
+    fn levels_blocked(&self, topic: &str) -> usize {
+        if is_temporary_topic(topic) {
+            usize::MAX
+        } else {
+            self.tree.levels_blocked(topic)
+        }
     }
 
     pub(crate) fn subscription_count(&self) -> usize {

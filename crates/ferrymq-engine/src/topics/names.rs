@@ -128,3 +128,12 @@ pub(crate) fn is_managed(name: &QueueName) -> bool {
         .iter()
         .any(|names| name.as_str().starts_with(names.trim_end_matches('*')))
 }
+
+/// The start of a temporary topic's address. A channel's topic root may precede it.
+pub const TEMPORARY_TOPIC_PREFIX: &str = "TEMP/ferrymq-private-";
+
+/// Whether a topic string is that of a temporary topic, which no wildcard matches.
+#[must_use]
+pub fn is_temporary_topic(topic: &str) -> bool {
+    topic.contains(TEMPORARY_TOPIC_PREFIX)
+}

@@ -93,7 +93,7 @@ impl Topics {
         let from = self.retained.0.range(prefix.clone()..);
         let alike = from.take_while(|(topic, _)| topic.starts_with(&*prefix));
         let matching = alike.filter(|(topic, _)| {
-            pattern.matches(topic) && subscription.may_match(self.tree.levels_blocked(topic))
+            pattern.matches(topic) && subscription.may_match(self.levels_blocked(topic))
         });
         matching.map(|(_, place)| *place).collect()
     }

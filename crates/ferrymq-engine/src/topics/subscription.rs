@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ferrymq_objects::{KeptObject, SubscriptionTerms};
-use ferrymq_selector::{MessageFields, Selector};
+use ferrymq_selector::{MessageFields, PublicationFields, Selector};
 use ferrymq_types::{
-    CorrelationId, MessageDescriptor, ObjectId, Position, QueueName, ReasonCode, SubscriptionRow,
-    Timestamp,
+    AttributeValue, CorrelationId, MessageDescriptor, ObjectId, Position, QueueName, ReasonCode,
+    SubscriptionRow, Timestamp,
 };
 
 use super::matching::TopicPattern;
@@ -129,13 +129,19 @@ impl Subscription {
 
 impl Subscription {
     /// Whether its selector chooses a message.
-    pub(crate) fn wants(&self, descriptor: &MessageDescriptor, now: Timestamp) -> bool {
+    pub(crate) fn wants(
+        &self,
+        descriptor: &MessageDescriptor,
+        topic: &str,
+        now: Timestamp,
+    ) -> bool {
         self.selector.as_ref().is_none_or(|selector| {
-            selector.matches(&MessageFields {
+            let message = MessageFields {
                 descriptor,
                 backout_count: 0,
                 now,
-            })
+            };
+            selector.matches(&PublicationFields::new(message, topic))
         })
     }
 }
@@ -146,7 +152,14 @@ impl Subscription {
         let stored = |object: &KeptObject| {
             let attributes = object.to_attributes();
             let pairs = attributes.iter();
-            let pairs = pairs.map(|(k, v)| (k.to_owned(), v.clone()));
+            let pairs = pairs.map(|(k, v)| match (k, v.as_str()) {
+                // Every release reads this form.
+                ("DEST", Some(queue)) => (
+                    k.to_owned(),
+                    AttributeValue::text(&QueueName::mq_form(queue)),
+                ),
+                _ => (k.to_owned(), v.clone()),
+            });
             pairs
                 .chain(self.jms.iter().flat_map(JmsTerms::stored))
                 .collect()
@@ -246,7 +259,7 @@ impl Topics {
 
     /// The subscriptions that a topic string is for, but for those whose wildcards are blocked there.
     pub(crate) fn matching(&self, topic: &str) -> Vec<u64> {
-        let blocked = self.tree.levels_blocked(topic);
+        let blocked = self.levels_blocked(topic);
         let may = |number: &u64| {
             let subscription = self.subscriptions.get(number);
             subscription.is_some_and(|s| s.may_match(blocked))

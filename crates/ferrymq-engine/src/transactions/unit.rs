@@ -6,6 +6,7 @@ use ferrymq_types::{MessageRow, ObjectId, Sequence, Timestamp, TopicString};
 
 use super::idle::Idleness;
 use super::isolation::Deliveries;
+use super::keys::JmsConsumer;
 use crate::api::{ConnectionId, Failure, HandleId};
 use crate::entry::{DELETE_BYTES, ROW_BYTES};
 use crate::journal::Note;
@@ -39,6 +40,7 @@ pub(crate) struct UnitOfWork {
     /// For how long nothing has happened in it.
     pub(super) idleness: Idleness,
     pub(super) deliveries: Deliveries,
+    pub(super) jms: Option<JmsConsumer>,
     /// Puts and joins that were refused.
     pub(crate) failed_calls: u32,
     pub(crate) first_failure: Option<Box<Failure>>,
@@ -79,6 +81,7 @@ impl UnitOfWork {
             shown: None,
             idleness: Idleness::default(),
             deliveries: Deliveries::default(),
+            jms: None,
             failed_calls: 0,
             first_failure: None,
             delays: BTreeMap::new(),

@@ -15,8 +15,8 @@ use bytes::Bytes;
 use prost::Message as _;
 
 use ferrymq_objects::{
-    Applied, Attributes, AuthorityObject, AuthorityProfile, Command, CommandError, DefinitionKey,
-    Definitions, KeptName, ObjectClass, ObjectMap, QueueManager, RedeliveryPattern,
+    Applied, Attributes, Command, CommandError, DefinitionKey, Definitions, KeptName, ObjectClass,
+    ObjectMap, QueueManager, RedeliveryPattern,
 };
 use ferrymq_proto::storage::FormatError;
 use ferrymq_proto::storage_v1 as pb;
@@ -238,12 +238,11 @@ impl Applicable {
             Applied::Created { kind, name, .. }
             | Applied::Replaced { kind, name, .. }
             | Applied::Altered { kind, name, .. } => {
-                note(DefinitionKey::Object(kind.class(), name.clone()));
+                note(DefinitionKey::object(kind.class(), name));
             }
             Applied::Deleted { kind, name, .. } => {
-                note(DefinitionKey::Object(kind.class(), name.clone()));
-                let of = AuthorityObject::of_class(kind.class());
-                if let Some(profile) = of.and_then(|of| AuthorityProfile::new(of, name)) {
+                note(DefinitionKey::object(kind.class(), name));
+                for profile in applied.deleted_profiles() {
                     note(DefinitionKey::Authorities(profile));
                 }
             }
@@ -361,7 +360,7 @@ impl Rows<'_> {
         let Self(owner, from) = self;
         let object = |class, name: &str, attributes: Attributes| {
             let value = codec::encode_object(owner, class, &attributes);
-            self.row(&DefinitionKey::Object(class, name.to_owned()), value)
+            self.row(&DefinitionKey::object(class, name), value)
         };
         let own = codec::encode_queue_manager(from);
         let mut rows = vec![self.row(&DefinitionKey::QueueManager, own)];

@@ -211,3 +211,38 @@ fn attributes_that_cannot_work_are_reported() {
         assert!(found.starts_with(&expected), "{found}");
     }
 }
+
+#[test]
+fn an_exclusive_model_for_automatic_queues_is_reported() {
+    let mut bench = with_both_types();
+    for (options, expected) in [
+        ("", 1),
+        ("SHARE", 1),
+        ("DEFSOPT(SHARED)", 1),
+        ("SHARE DEFSOPT(SHARED)", 0),
+    ] {
+        bench.must(&format!(
+            "DEFINE QMODEL(M) DEFTYPE(PERMDYN) {options} REPLACE"
+        ));
+        let found = findings(bench.qm1());
+        assert_eq!(
+            found.iter().filter(|it| it.why.contains("2042")).count(),
+            expected,
+            "{options}"
+        );
+    }
+}
+
+#[test]
+fn an_order_key_that_cannot_apply_is_refused() {
+    let mut bench = Bench::new();
+    for (attributes, expected) in [
+        ("ORDERKEY(JMSXGroupID)", "in single quotes"),
+        ("ORDERKEY('k') USAGE(XMITQ)", "transmission queue"),
+        ("ORDERACT(HOLD)", "has no ORDERKEY"),
+    ] {
+        let answer = text(&mut bench, &format!("DEFINE QLOCAL(Q) {attributes}"));
+        assert!(answer.contains(expected), "{answer}");
+    }
+    bench.must("DEFINE QLOCAL(Q) ORDERKEY('*') ORDERACT(HOLD)");
+}

@@ -112,6 +112,7 @@ AMQ8409I: Display Queue details.
    MAXFSIZE(DEFAULT)                       MAXMSGL(4194304)
    MONQ(QMGR)                              MSGDLVSQ(PRIORITY)
    NPMCLASS(NORMAL)                        OPPROCS(3)
+   ORDERACT(CONTINUE)                      ORDERKEY( )
    OTELPCTL(QMGR)                          OTELTRAC(QMGR)
    PROCESS( )                              PROPCTL(COMPAT)
    PUT(ENABLED)                            QDEPTHHI(80)

@@ -247,7 +247,7 @@ fn each_part_has_its_line_and_its_word() {
         destinationPolicyy="5"
         enableAudit="false"/>
     </deadLetterStrategy></policyEntry>
-    <policyEntry queue="a-b"/>
+    <policyEntry queue="a b"/>
     <policyEntry topic="T"/>
   </policyEntries></policyMap></destinationPolicy>
   <plugins>

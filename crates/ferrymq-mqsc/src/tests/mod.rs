@@ -18,6 +18,7 @@ mod kept;
 mod odd_forms;
 mod parsing;
 mod planning;
+mod queue_names;
 mod redelivery;
 mod replicas;
 mod reporting;

@@ -589,7 +589,7 @@ fn an_unbounded_or_hostile_command_is_refused_and_never_more() {
         "DEF QL(A)\nDEL QL(B)".to_owned(),
         "DEF QL(A) DESCR('\u{85}')".to_owned(),
         "DEF QL('A'')".to_owned(),
-        "DEF QL('../A-')".to_owned(),
+        "DEF QL('../A!')".to_owned(),
     ] {
         let error = parse(&command).expect_err("refused");
         assert!(error.word.chars().count() <= 48);

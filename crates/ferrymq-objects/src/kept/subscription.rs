@@ -35,7 +35,7 @@ const LEVELS: NoEffect = NoEffect::new("subscriptions cannot intercept publicati
 attributes! {
     KeptObject, &[ObjectKind::Kept(KeptKind::Subscription)];
     TOPICSTR: LONG => sparse("");
-    TOPICOBJ: NAME => sparse("");
+    TOPICOBJ: AttributeForm::ObjectName => sparse("");
     DEST: NAME => sparse("");
     DESTCLAS: words(&["PROVIDED", "MANAGED"]) => sparse("PROVIDED");
     DESTCORL: text(48) => sparse("");

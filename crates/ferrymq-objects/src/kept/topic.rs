@@ -52,8 +52,8 @@ attributes! {
     DESCR: DESCRIPTION => descriptive("");
     CAPEXPRY: EXPIRY => sparse("ASPARENT");
     CLROUTE: words(&["DIRECT", "TOPICHOST"]) => ignored("DIRECT", EVERY_MEMBER);
-    CLUSTER: NAME => sparse("");
-    COMMINFO: NAME => ignored("", MULTICAST);
+    CLUSTER: AttributeForm::ObjectName => sparse("");
+    COMMINFO: AttributeForm::ObjectName => ignored("", MULTICAST);
     CUSTOM: text(128) => ignored("", CUSTOM);
     DEFPRTY: number_or("ASPARENT", 0, PRIORITY_MAX as u64) => sparse("ASPARENT");
     DEFPRESP: RESPONSE => ignored("ASPARENT", RESPONSES);

@@ -107,6 +107,9 @@ attributes! {
     MONQ: LOCAL_MODEL, words(&["QMGR", "OFF", "LOW", "MEDIUM", "HIGH"]) => ignored("QMGR", STATISTICS);
     MSGDLVSQ: LOCAL_MODEL, one_of::<DeliverySequence>() => field(QLOCAL, delivery_sequence);
     NPMCLASS: LOCAL_MODEL, one_of::<NonPersistentClass>() => field(QLOCAL, non_persistent_class);
+    // These two are FerryMQ's.
+    ORDERACT: LOCAL_MODEL, words(&["CONTINUE", "HOLD"]) => sparse("CONTINUE").since(Command::VERSION_OF_ORDER_KEYS);
+    ORDERKEY: LOCAL_MODEL, text(128) => sparse("").since(Command::VERSION_OF_ORDER_KEYS);
     OTELPCTL: LOCAL_MODEL_REMOTE, words(&["QMGR", "MANUAL", "AUTO"]) => ignored("QMGR", TRACES).since(Command::VERSION_OF_DUMPS);
     OTELTRAC: LOCAL_MODEL_REMOTE, words(&["QMGR", "OFF", "ON"]) => ignored("QMGR", TRACES).since(Command::VERSION_OF_DUMPS);
     PROCESS: LOCAL_MODEL, AttributeForm::ProcessName => field(QLOCAL, process_name);

@@ -2,6 +2,7 @@
 
 mod attributes;
 mod defaults;
+mod order;
 
 use core::time::Duration;
 
@@ -340,7 +341,7 @@ impl Queue {
         }
     }
 
-    /// Whether the attributes agree with each other: `QDEPTHLO` is not above `QDEPTHHI`.
+    /// Whether the attributes agree with each other: `QDEPTHLO` is not above `QDEPTHHI`, and `ORDERKEY` can apply.
     pub(crate) fn check_attributes(&self) -> Result<(), AttributeError> {
         let Some(q) = local(self) else {
             return Ok(());
@@ -353,7 +354,7 @@ impl Queue {
             };
             return Err(AttributeError::new("QDEPTHLO", problem));
         }
-        Ok(())
+        q.check_order_key()
     }
 
     /// The queue as `ALTER` makes it.

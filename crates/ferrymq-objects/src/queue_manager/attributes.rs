@@ -87,7 +87,7 @@ attributes! {
     CLWLUSEQ: words(&["LOCAL", "ANY"]) => sparse("LOCAL");
     CMDEV: words(&["DISABLED", "ENABLED", "NODISPLAY"]) => ignored("DISABLED", EVENTS);
     CONFIGEV: ON_OFF => ignored("DISABLED", EVENTS);
-    CONNAUTH: NAME => sparse("");
+    CONNAUTH: AttributeForm::ObjectName => sparse("");
     CRDATE: SHOWN => computed(|o| Some(date(o.created)));
     CRTIME: SHOWN => computed(|o| Some(time(o.created)));
     CUSTOM: text(128) => ignored("", CUSTOM);
@@ -128,15 +128,15 @@ attributes! {
     QMID: SHOWN => computed(|o| Some(AttributeValue::Text(o.id_text())));
     REMOTEEV: one_of::<Enabled>() => field(events.remote);
     REPLICAS: NODE_NAMES => sparse("").since(Command::VERSION_OF_REPLICAS);
-    REPOS: NAME => ignored("", REPOSITORIES);
-    REPOSNL: NAME => ignored("", REPOSITORIES);
+    REPOS: AttributeForm::ObjectName => ignored("", REPOSITORIES);
+    REPOSNL: AttributeForm::ObjectName => ignored("", REPOSITORIES);
     // Write-only, for `RESUME QMGR`.
     RESUME: CLUSTERS => custom(|_| None, resume).since(Command::VERSION_OF_CLUSTERS);
     REVDNS: ON_OFF => ignored("ENABLED", HOST_NAMES);
     ROUTEREC: REPORTS => ignored("MSG", ACTIVITY);
     SCHINIT: START => ignored("QMGR", COMMANDS);
     SCMDSERV: START => ignored("QMGR", COMMANDS);
-    SSLCRLNL: NAME => ignored("", REVOCATION);
+    SSLCRLNL: AttributeForm::ObjectName => ignored("", REVOCATION);
     SSLCRYP: AttributeForm::Secret => ignored("", KEY_STORES);
     SSLEV: ON_OFF => ignored("DISABLED", EVENTS);
     SSLFIPS: YES_NO => ignored("NO", CERTIFIED_MODES);
@@ -152,7 +152,7 @@ attributes! {
     SUSPEND: CLUSTERS => custom(suspended, suspend).since(Command::VERSION_OF_CLUSTERS);
     TREELIFE: number(0, 604_000) => ignored("1800", TREE);
     TRIGINT: NINES => field(trigger_interval as Milliseconds);
-    UNICLUS: NAME => sparse("").since(Command::VERSION_OF_UNIFORM_CLUSTERS);
+    UNICLUS: AttributeForm::ObjectName => sparse("").since(Command::VERSION_OF_UNIFORM_CLUSTERS);
 }
 
 fn suspended(qmgr: &QueueManagerAttributes) -> Option<AttributeValue> {

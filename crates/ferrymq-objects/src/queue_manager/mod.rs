@@ -43,7 +43,7 @@ pub struct QueueManagerAttributes {
     pub max_properties_length: Option<u32>,
     /// `MAXUMSGS`, messages of one unit of work. Default 10000.
     pub max_uncommitted_messages: u32,
-    /// `MAXHANDS`, handles of one connection. Default 256.
+    /// `MAXHANDS`, handles of one connection. Default 256; 4,096 in a queue manager created with command version 13.
     pub max_handles: u32,
     /// `TRIGINT`, in milliseconds in MQSC: how long after a trigger message of `TRIGTYPE(FIRST)` another message triggers
     /// again. Default 999999999.
@@ -69,6 +69,11 @@ pub struct QueueManagerAttributes {
 
 /// Default of `MAXHANDS`.
 const HANDLES_DEFAULT: u32 = 256;
+
+impl QueueManagerAttributes {
+    /// `MAXHANDS` of new queue managers. JMS frameworks cache a producer for each destination, and a subscriber takes two handles.
+    pub(crate) const MANY_HANDLES: u32 = 4096;
+}
 
 /// Default of `MARKINT`.
 const MARK_INTERVAL_DEFAULT: Duration = Duration::from_secs(5);

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ferrymq_types::QueueName;
 
 use super::lookup::{as_local, queues_matching, queues_within};
+use super::naming::Naming;
 use super::policies::Policies;
 use super::{Merged, merged};
 use crate::{
@@ -26,10 +27,12 @@ pub(crate) fn check_change(
     queue_manager: &QueueManager,
     pattern: &RedeliveryPattern,
     changed: Option<&RedeliveryPolicy>,
+    version: u32,
 ) -> Result<(), CommandError> {
+    let naming = Naming::of_version(version);
     let (before, after) = (
-        Policies::of(queue_manager),
-        Policies::after(queue_manager, pattern, changed),
+        Policies::of(queue_manager, naming),
+        Policies::after(queue_manager, pattern, changed, naming),
     );
     let scope = Scope::of_change(queue_manager, pattern, &before, &after);
     let mut broken = scope.new_complaints(queue_manager, &before, &after);
@@ -59,8 +62,9 @@ pub(crate) fn check_change(
 pub(crate) fn check_new_queue(
     queue_manager: &QueueManager,
     queue: &LocalQueue,
+    version: u32,
 ) -> Result<(), CommandError> {
-    let policies = Policies::of(queue_manager);
+    let policies = Policies::of(queue_manager, Naming::of_version(version));
     for (target, owner) in owned(queue_manager, &policies, queue) {
         if !may_clash(queue_manager, &policies, &target, &owner) {
             continue;
@@ -84,14 +88,18 @@ impl QueueManager {
     /// A queue whose failed or expired messages go to `target`, as redelivery policies say.
     #[must_use]
     pub fn fails_to(&self, target: &QueueName) -> Option<&QueueName> {
-        let policies = Policies::of(self);
+        let policies = Policies::of(self, Naming::Full);
+        let current = self.current_name(target);
+        let wanted = current.as_ref().unwrap_or(target).as_str();
         let leads_there = |queue: &&LocalQueue| {
             let theirs = owned(self, &policies, queue);
-            let mut theirs = theirs.iter().filter(|(name, _)| name == target.as_str());
+            let mut theirs = theirs
+                .iter()
+                .filter(|(name, _)| name == wanted || name == target.as_str());
             theirs.any(|(_, owner)| may_take(self, target, owner.kind))
         };
-        let owners = may_own(self, &policies, target.as_str(), true);
-        let found = owners.into_iter().find(leads_there)?;
+        let owners = [wanted, target.as_str()].map(|name| may_own(self, &policies, name, true));
+        let found = owners.into_iter().flatten().find(leads_there)?;
         Some(&found.base.name)
     }
 }
@@ -104,6 +112,7 @@ fn may_own<'a>(
     target: &str,
     shared: bool,
 ) -> Vec<&'a LocalQueue> {
+    let naming = policies.naming();
     let policies: Vec<_> = policies.map().values().collect();
     let Some(first) = policies.first() else {
         return Vec::new();
@@ -113,7 +122,7 @@ fn may_own<'a>(
         .flat_map(|p| [&p.dead_letter_name, &p.expiry_name])
         .flatten()
         .flatten();
-    if shared && given.any(|name| name.as_str() == target) {
+    if shared && given.any(|name| naming.text(name) == target) {
         return queue_manager.queues.values().filter_map(as_local).collect();
     }
     let built_in = RedeliveryPolicy::built_in(first.pattern.clone());
@@ -153,17 +162,19 @@ impl<'a> Scope<'a> {
         before: &Policies<'_>,
         after: &'a Policies<'_>,
     ) -> Self {
-        let queues = queues_matching(qmgr, pattern).into_iter().any(|queue| {
-            let (old, new) = (owned(qmgr, before, queue), owned(qmgr, after, queue));
-            old != new
-                && (old
-                    .iter()
-                    .any(|(target, owner)| may_clash(qmgr, before, target, owner))
-                    || new.iter().any(|(target, owner)| {
-                        may_clash(qmgr, after, target, owner)
-                            || unusable(qmgr, target, owner).is_some()
-                    }))
-        });
+        let queues = queues_matching(qmgr, pattern, after.naming())
+            .into_iter()
+            .any(|queue| {
+                let (old, new) = (owned(qmgr, before, queue), owned(qmgr, after, queue));
+                old != new
+                    && (old
+                        .iter()
+                        .any(|(target, owner)| may_clash(qmgr, before, target, owner))
+                        || new.iter().any(|(target, owner)| {
+                            may_clash(qmgr, after, target, owner)
+                                || unusable(qmgr, target, owner, after.naming()).is_some()
+                        }))
+            });
         Self {
             policies: after.affected_by(pattern),
             queues,
@@ -213,7 +224,7 @@ fn may_clash(
 ) -> bool {
     // Shared names have no index, so this costs one string comparison per policy.
     let is_shared = policies.map().values().any(|policy| {
-let names = |kind, name: &Option<Option<QueueName>>| matches!(name, Some(Some(name)) if (owner.alone || kind != owner.kind) && name.as_str() == target);
+let names = |kind, name: &Option<Option<QueueName>>| matches!(name, Some(Some(name)) if (owner.alone || kind != owner.kind) && policies.naming().text(name) == target);
 names(Kind::DeadLetter, &policy.dead_letter_name) || names(Kind::Expiry, &policy.expiry_name)
 });
     is_shared
@@ -231,7 +242,8 @@ impl RedeliveryPolicy {
         // Its own pattern stands for the names that it matches: words of their own for its wildcards.
         let name = self.pattern.sample();
         let inherited = self.pattern.inherited_in(policies.map());
-        let Some(Merged { policy, fields }) = merged(&name, Usage::Normal, &inherited) else {
+        let subject = policies.naming().subject(&name);
+        let Some(Merged { policy, fields }) = merged(&subject, Usage::Normal, &inherited) else {
             return Ok(());
         };
         let of = |field: Option<u64>| field.unwrap_or(0);
@@ -259,7 +271,7 @@ impl RedeliveryPolicy {
         {
             return Err("DLQMODE(SHARED) needs DLQNAME".to_owned());
         }
-        targets(&policy.resolved(&name))
+        targets(&policy.resolved(&name, policies.naming()))
             .try_for_each(|target| self.check_target(&name, &target, policies))
     }
 
@@ -282,7 +294,7 @@ impl RedeliveryPolicy {
         if let Some(next) = policies.matching(to).into_iter().find(|p| reaches(p))
             && let Some(back) = policies
                 .merged(to, kind.usage())
-                .and_then(|m| m.policy.resolved(to).dead_letter_queue)
+                .and_then(|m| m.policy.resolved(to, policies.naming()).dead_letter_queue)
             && self.pattern.matches(&back)
             && self.pattern.names_first_word_of(&back)
         {
@@ -367,7 +379,7 @@ fn complain_of_queues(
                 Some(other) => clash(&target, other, &owner),
                 None => None,
             };
-            let why = why.or_else(|| unusable(queue_manager, &target, &owner));
+            let why = why.or_else(|| unusable(queue_manager, &target, &owner, policies.naming()));
             owners.entry(target).or_insert(owner);
             if let Some(why) = why {
                 complaints.insert((None, why));
@@ -383,8 +395,9 @@ fn owned<'a>(
     queue: &'a LocalQueue,
 ) -> Vec<(String, Owner<'a>)> {
     let name = &queue.base.name;
+    let text = policies.naming().text(name);
     let usage = queue_manager.usage_of(queue);
-    let Some(Merged { policy, .. }) = policies.merged(name.as_str(), usage) else {
+    let Some(Merged { policy, .. }) = policies.merged(text, usage) else {
         return Vec::new();
     };
     // Nobody chose the names of system queues: what fails there goes on to the next of the chain.
@@ -392,7 +405,7 @@ fn owned<'a>(
     if is_system && !policy.pattern.names_first_word_of(name.as_str()) {
         return Vec::new();
     }
-    let resolved = policy.resolved(name.as_str());
+    let resolved = policy.resolved(text, policies.naming());
     let owned = targets(&resolved).map(|OffQueue { name: target, kind }| {
         let alone = match kind {
             Kind::DeadLetter => policy.dead_letter_mode == Some(DeadLetterMode::Individual),
@@ -440,12 +453,21 @@ fn may_take(queue_manager: &QueueManager, name: &QueueName, kind: Kind) -> bool 
 }
 
 /// Why a queue cannot have the one that policies give it.
-fn unusable(queue_manager: &QueueManager, target: &str, owner: &Owner<'_>) -> Option<String> {
+fn unusable(
+    queue_manager: &QueueManager,
+    target: &str,
+    owner: &Owner<'_>,
+    naming: Naming,
+) -> Option<String> {
     let (of, (usage, part)) = (owner.kind.word(), owner.kind.keyword());
     let queue = owner.queue;
-    let Ok(target) = QueueName::new(target) else {
+    let length_max = naming.length_max();
+    let Some(target) = QueueName::new(target)
+        .ok()
+        .filter(|_| target.len() <= length_max)
+    else {
         return Some(format!(
-            "{target}, the {of} queue of {queue}, is longer than 48 characters: give {queue} a policy with a shorter {part}PREFIX or {part}SUFFIX"
+            "{target}, the {of} queue of {queue}, is longer than {length_max} characters: give {queue} a policy with a shorter {part}PREFIX or {part}SUFFIX"
         ));
     };
     (!may_take(queue_manager, &target, owner.kind)).then(|| {
@@ -466,11 +488,11 @@ mod tests {
     use super::*;
     use crate::{QueueManagerAttributes, redelivery_of};
 
-    const NAME: &str = r"(A|B|A%)(\.(A|B)){0,2}";
+    const NAME: &str = r"(A|B|A%|A-)(\.(A|B)){0,2}";
 
     prop_compose! {
         fn policy()(
-            pattern in r"((A|B|A%|\*)\.){0,2}(A|B|A%|\*|>|>)",
+            pattern in r"((A|B|A%|A-|\*)\.){0,2}(A|B|A%|A-|\*|>|>)",
             mode in of(select(&[DeadLetterMode::Individual, DeadLetterMode::Shared][..])),
             names in vec(of(NAME), 2),
             prefix in of(r"(A\.|B\.|A)?"),
@@ -510,7 +532,10 @@ mod tests {
             .map(|p| (&p.pattern, Some(p)))
             .chain(deletions)
         {
-            let (before, after) = (Policies::of(&qmgr), Policies::after(&qmgr, pattern, policy));
+            let (before, after) = (
+                Policies::of(&qmgr, Naming::Full),
+                Policies::after(&qmgr, pattern, policy, Naming::Full),
+            );
             let full = Scope {
                 policies: after.map().keys().collect(),
                 queues: true,

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_types::QueueName;
 
-use crate::{LocalQueue, ObjectMap, Queue, QueueManager, RedeliveryPattern};
+use super::naming::Naming;
+use crate::{LocalQueue, ObjectMap, Queue, QueueManager, RedeliveryPattern, Usage};
 
 type Found<'a, V> = BTreeMap<&'a RedeliveryPattern, &'a V>;
 
@@ -99,21 +100,22 @@ pub(super) const fn as_local(queue: &Queue) -> Option<&LocalQueue> {
     }
 }
 
-/// The queues whose names start with `prefix`, in order.
-fn queues_from<'a>(
-    qmgr: &'a QueueManager,
-    prefix: &str,
-) -> impl Iterator<Item = (&'a QueueName, &'a Queue)> {
-    let start = QueueName::new(prefix).map_or(Unbounded, Included);
+/// The queues whose names may start with `prefix` in one of their forms. The map is ordered by MQ name.
+fn queues_from<'a>(qmgr: &'a QueueManager, prefix: &str) -> impl Iterator<Item = &'a Queue> {
+    let stem = prefix.get(..QueueName::STEM_LENGTH_MAX).unwrap_or(prefix);
+    let stem = stem.replace(['-', ':'], "_");
+    let start = QueueName::new(&stem).map_or(Unbounded, Included);
     qmgr.queues
         .range::<_, QueueName>((start, Unbounded))
-        .take_while(move |(name, _)| name.as_str().starts_with(prefix))
+        .take_while(move |(name, _)| name.mq_name().starts_with(&stem))
+        .map(|(_, queue)| queue)
 }
 
 /// The local queues that `pattern` matches.
 pub(super) fn queues_matching<'a>(
     qmgr: &'a QueueManager,
     pattern: &RedeliveryPattern,
+    naming: Naming,
 ) -> Vec<&'a LocalQueue> {
     let text = pattern.as_str();
     // `A.>` also matches `A`.
@@ -121,12 +123,11 @@ pub(super) fn queues_matching<'a>(
     let below = text
         .split_once(['*', '>'])
         .map(|(literal, _)| queues_from(qmgr, literal));
-    let below = below
-        .into_iter()
-        .flatten()
-        .filter(|(name, _)| pattern.matches(name.as_str()));
+    let below = below.into_iter().flatten().filter(|queue| {
+        let name = naming.subject(naming.text(&queue.base().name));
+        name.matches(pattern, Usage::Normal)
+    });
     below
-        .map(|(_, queue)| queue)
         .chain(exact.and_then(|name| qmgr.queues.get(&name)))
         .filter_map(as_local)
         .collect()
@@ -137,10 +138,11 @@ pub(super) fn queues_within<'a>(qmgr: &'a QueueManager, text: &str) -> Vec<&'a L
     let mut found = Vec::new();
     for rest in (0..text.len()).filter_map(|start| text.get(start..)) {
         for part in (1..=rest.len()).filter_map(|end| rest.get(..end)) {
-            let Some((name, queue)) = queues_from(qmgr, part).next() else {
+            if queues_from(qmgr, part).next().is_none() {
                 break;
-            };
-            found.extend(as_local(queue).filter(|_| name.as_str() == part));
+            }
+            let name = QueueName::new(part).ok();
+            found.extend(name.and_then(|name| as_local(qmgr.queues.get(&name)?)));
         }
     }
     found

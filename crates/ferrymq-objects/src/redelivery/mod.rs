@@ -5,14 +5,17 @@
 mod attributes;
 pub(crate) mod check;
 mod lookup;
+mod naming;
 pub(crate) mod pattern;
 mod policies;
 
+use core::cmp::Reverse;
 use core::time::Duration;
 
 use ferrymq_deadletter::{Backoff, Schedule};
 use ferrymq_types::{ObjectId, QueueName, Timestamp};
 
+use self::naming::{Naming, Subject};
 use crate::table::{find_spec, specs, words};
 use crate::{
     AttributeProblem, AttributeSpec, AttributeValue, QueueManager, RedeliveryPattern, Usage,
@@ -232,14 +235,13 @@ pub(crate) struct Merged {
     pub(crate) fields: Vec<EffectiveField>,
 }
 
-pub(crate) fn merged(name: &str, usage: Usage, policies: &[&RedeliveryPolicy]) -> Option<Merged> {
+fn merged(name: &Subject<'_>, usage: Usage, policies: &[&RedeliveryPolicy]) -> Option<Merged> {
     let mut matching: Vec<&RedeliveryPolicy> = policies
         .iter()
         .copied()
-        .filter(|p| p.pattern.matches(name))
-        .filter(|p| !usage.keeps_failed() || p.pattern.names_first_word_of(name))
+        .filter(|p| name.matches(&p.pattern, usage))
         .collect();
-    matching.sort_by(|a, b| b.pattern.compare_for(&a.pattern, name));
+    matching.sort_by_key(|p| Reverse((name.is_exactly(&p.pattern), p.pattern.ranks())));
     if let Some(last) = matching.iter().position(|p| !p.merge) {
         matching.truncate(last.saturating_add(1));
     }
@@ -276,7 +278,9 @@ pub fn redelivery_of<'a>(
     policies: impl IntoIterator<Item = &'a RedeliveryPolicy>,
 ) -> Option<Redelivery> {
     let policies: Vec<&RedeliveryPolicy> = policies.into_iter().collect();
-    Some(merged(name, usage, &policies)?.policy.resolved(name))
+    let name = Naming::Full.subject(name);
+    let policy = merged(&name, usage, &policies)?.policy;
+    Some(policy.resolved(name.text(), Naming::Full))
 }
 
 impl QueueManager {
@@ -286,7 +290,7 @@ impl QueueManager {
         redelivery_of(
             name,
             usage,
-            lookup::overlapping(&self.redelivery, name).into_values(),
+            Naming::Full.subject(name).candidates(&self.redelivery),
         )
     }
 }
@@ -299,12 +303,12 @@ pub fn effective_redelivery<'a>(
     policies: impl IntoIterator<Item = &'a RedeliveryPolicy>,
 ) -> Option<Vec<EffectiveField>> {
     let policies: Vec<&RedeliveryPolicy> = policies.into_iter().collect();
-    Some(merged(name, usage, &policies)?.fields)
+    Some(merged(&Naming::Full.subject(name), usage, &policies)?.fields)
 }
 
 impl RedeliveryPolicy {
     /// What it says of a queue, where it gives every field.
-    pub(crate) fn resolved(&self, queue: &str) -> Redelivery {
+    pub(crate) fn resolved(&self, queue: &str, naming: Naming) -> Redelivery {
         let name = |prefix: &Option<String>, suffix: &Option<String>| {
             let (prefix, suffix) = (
                 prefix.as_deref().unwrap_or_default(),
@@ -313,7 +317,10 @@ impl RedeliveryPolicy {
             format!("{prefix}{queue}{suffix}")
         };
         let shared = |name: &Option<Option<QueueName>>| {
-            name.iter().flatten().map(ToString::to_string).next()
+            name.iter()
+                .flatten()
+                .next()
+                .map(|name| naming.text(name).to_owned())
         };
         let mode = self.dead_letter_mode.unwrap_or_default();
         let expiry_name = shared(&self.expiry_name);

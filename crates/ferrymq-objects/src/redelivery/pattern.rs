@@ -6,7 +6,7 @@ use core::fmt;
 
 use ferrymq_types::QueueName;
 
-/// The characters `A-Z a-z 0-9 / _ %` in words that are separated by points; `*` is any one word, and `>` as the last word any
+/// The characters `A-Z a-z 0-9 / _ % - :` in words that are separated by points; `*` is any one word, and `>` as the last word any
 /// number of words, none included. A wildcard is never a part of a word.
 ///
 /// Source: ActiveMQ, "Wildcards"; `#` of ActiveMQ Artemis is read as `>`.
@@ -20,11 +20,11 @@ pub enum PatternError {
     #[error("pattern is empty")]
     Empty,
     /// Longer than the name of a queue can be.
-    #[error("pattern has more than 48 characters")]
+    #[error("pattern has more than 255 characters")]
     TooLong,
     /// A character that no name and no pattern has.
     #[error(
-        "character {0:?} is not allowed in a pattern (A-Z a-z 0-9 . / _ % and the wildcards * and >)"
+        "character {0:?} is not allowed in a pattern (A-Z a-z 0-9 . / _ % - : and the wildcards * and >)"
     )]
     Character(char),
     /// A wildcard beside other characters, as in `A*`.
@@ -48,12 +48,10 @@ impl RedeliveryPattern {
         if text.is_empty() {
             return Err(PatternError::Empty);
         }
-        if text.chars().count() > QueueName::LENGTH_MAX {
+        if text.chars().count() > QueueName::FULL_LENGTH_MAX {
             return Err(PatternError::TooLong);
         }
-        let known = |c: char| {
-            c.is_ascii_alphanumeric() || matches!(c, '.' | '/' | '_' | '%' | '*' | '>' | '#')
-        };
+        let known = |c: char| QueueName::allows(c) || matches!(c, '*' | '>' | '#');
         if let Some(c) = text.chars().find(|c| !known(*c)) {
             return Err(PatternError::Character(c));
         }
@@ -133,7 +131,7 @@ impl RedeliveryPattern {
 
     /// What each word says, and whether that is the whole name. A word that only the wildcard at the end stands for says nothing, which
     /// is less than any other.
-    fn ranks(&self) -> (Vec<u8>, bool) {
+    pub(super) fn ranks(&self) -> (Vec<u8>, bool) {
         let words = self.0.split('.').filter(|word| *word != REST);
         let ranks = words.map(|word| if word == ONE_WORD { 1 } else { 2 });
         (ranks.collect(), !self.0.ends_with(REST))
@@ -243,7 +241,7 @@ mod tests {
 
     #[test]
     fn what_cannot_be_a_pattern_is_refused() {
-        let long = "A".repeat(49);
+        let long = "A".repeat(256);
         let table = [
             ("", PatternError::Empty),
             (long.as_str(), PatternError::TooLong),

@@ -3,19 +3,22 @@
 use std::collections::BTreeSet;
 
 use super::lookup::overlapping;
+use super::naming::Naming;
 use super::{Merged, merged};
 use crate::{ObjectMap, QueueManager, RedeliveryPattern, RedeliveryPolicy, Usage};
 
 pub(super) struct Policies<'a> {
     map: ObjectMap<RedeliveryPattern, RedeliveryPolicy>,
     changed: Option<&'a RedeliveryPattern>,
+    naming: Naming,
 }
 
 impl<'a> Policies<'a> {
-    pub(super) fn of(qmgr: &QueueManager) -> Self {
+    pub(super) fn of(qmgr: &QueueManager, naming: Naming) -> Self {
         Self {
             map: qmgr.redelivery.clone(),
             changed: None,
+            naming,
         }
     }
 
@@ -24,6 +27,7 @@ impl<'a> Policies<'a> {
         qmgr: &QueueManager,
         pattern: &'a RedeliveryPattern,
         policy: Option<&RedeliveryPolicy>,
+        naming: Naming,
     ) -> Self {
         let map = match policy {
             Some(policy) => qmgr.redelivery.update(pattern.clone(), policy.clone()),
@@ -32,7 +36,12 @@ impl<'a> Policies<'a> {
         Self {
             map,
             changed: Some(pattern),
+            naming,
         }
+    }
+
+    pub(super) const fn naming(&self) -> Naming {
+        self.naming
     }
 
     pub(super) const fn map(&self) -> &ObjectMap<RedeliveryPattern, RedeliveryPolicy> {
@@ -42,13 +51,13 @@ impl<'a> Policies<'a> {
     /// The policies that match `name`, by pattern, with the changed one last. Refusals depend on this order, and must be the same on
     /// nodes of every release.
     pub(super) fn matching(&self, name: &str) -> Vec<&RedeliveryPolicy> {
-        let mut found: Vec<_> = overlapping(&self.map, name).into_values().collect();
+        let mut found = self.naming.subject(name).candidates(&self.map);
         found.sort_by_key(|policy| Some(&policy.pattern) == self.changed);
         found
     }
 
     pub(super) fn merged(&self, name: &str, usage: Usage) -> Option<Merged> {
-        merged(name, usage, &self.matching(name))
+        merged(&self.naming.subject(name), usage, &self.matching(name))
     }
 
     /// The policies that a change of `pattern` can make invalid: those that inherit from it, and those that match one of its
@@ -74,7 +83,7 @@ impl<'a> Policies<'a> {
                     .dead_letter_name
                     .iter()
                     .flatten()
-                    .map(ToString::to_string),
+                    .map(|name| self.naming.text(name).to_owned()),
             );
             prefixes.extend(policy.dead_letter_prefix.as_deref());
             suffixes.extend(policy.dead_letter_suffix.as_deref());

@@ -19,7 +19,7 @@ pub(crate) mod reasons;
 mod row;
 pub(crate) mod stored;
 
-use ferrymq_types::AttributeValue;
+use ferrymq_types::{AttributeValue, QueueName};
 
 pub(crate) use codec::{Words, words};
 pub use codec::{mqsc_date, mqsc_time};
@@ -27,7 +27,10 @@ pub(crate) use macros::{attributes, key, part, row};
 pub use reasons::NoEffect;
 pub(crate) use row::{Declaration, Key, Part, Row};
 
-use crate::{AttributeError, AttributeProblem, AttributeSpec, Attributes, ObjectKind};
+use crate::queue_names::store_names;
+use crate::{
+    AttributeError, AttributeForm, AttributeProblem, AttributeSpec, Attributes, ObjectKind,
+};
 
 /// A definition with an attribute table.
 pub(crate) trait Tabled: Sized + 'static {
@@ -62,7 +65,15 @@ pub(crate) trait Tabled: Sized + 'static {
     /// Sets one attribute.
     fn set(&mut self, keyword: &str, value: &AttributeValue) -> Result<(), AttributeError> {
         find_row(|| self.own_rows(), self.object_kind(), keyword)
-            .and_then(|row| row.set(self, value))
+            .and_then(|row| {
+                let is_queue = row.declaration.spec.form == AttributeForm::QueueName;
+                match value.as_str().filter(|_| is_queue).map(QueueName::new) {
+                    Some(Ok(name)) if name.has_two_forms() => {
+                        row.set(self, &AttributeValue::text(name.as_str()))
+                    }
+                    Some(_) | None => row.set(self, value),
+                }
+            })
             .map_err(|problem| AttributeError::new(keyword, problem))
     }
 
@@ -101,10 +112,12 @@ pub(crate) trait Tabled: Sized + 'static {
     ) -> Attributes {
         let fields = self.values(|row| row.spec.settable && row.default.is_none());
         let kept = self.kept().into_iter().flat_map(Attributes::iter);
-        (fixed.into_iter().chain(fields))
+        let mut all = (fixed.into_iter().chain(fields))
             .map(|(k, v)| (k.to_owned(), v))
             .chain(kept.map(|(k, v)| (k.to_owned(), v.clone())))
-            .collect()
+            .collect();
+        store_names(self.object_kind(), &mut all);
+        all
     }
 
     /// Sets the attributes of a snapshot, except its `fixed` parts.

@@ -107,7 +107,7 @@ fn profiles_cover_names_as_the_object_authority_manager_says() {
         new(AuthorityObject::QueueManager, "QM1").as_deref(),
         Some("self")
     );
-    for bad in ["", " ", "A B", "@other", &"A".repeat(49)] {
+    for bad in ["", " ", "A B", "@other", &"A".repeat(256)] {
         assert_eq!(new(queue, bad), None, "{bad}");
     }
 }

@@ -172,6 +172,27 @@ fn new_queue_managers_have_wide_channel_windows_and_upgraded_ones_keep_theirs() 
     }
 }
 
+#[test]
+fn new_queue_managers_have_more_handles_and_join_upgraded_ones() {
+    for (before, first) in [(Command::VERSION_AT_FIRST, 4096), (12, 256)] {
+        let mut b = Bench::new();
+        b.definitions.raise_version(before);
+        b.definitions.raise_version(Command::VERSION);
+        b.at("QM2", create()).unwrap();
+        let handles = |b: &Bench| -> Vec<u32> {
+            let all = b.definitions.queue_managers.values();
+            all.map(|it| it.attributes.max_handles).collect()
+        };
+        assert_eq!(handles(&b), [first, 4096]);
+        for name in ["QM1", "QM2"] {
+            let attributes = attributes(&[("UNICLUS", text("UC"))]);
+            b.at(name, Action::AlterQueueManager { attributes })
+                .unwrap();
+        }
+        assert_eq!(handles(&b), [first; 2]);
+    }
+}
+
 fn create() -> Action {
     Action::CreateQueueManager {
         id: QueueManagerId::NONE,

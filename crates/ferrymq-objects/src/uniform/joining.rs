@@ -43,6 +43,11 @@ impl Sharing<'_> {
                 }
             }
         }
+        if self.definitions.command_version >= crate::Command::VERSION_OF_MANY_HANDLES
+            && own.max_handles == crate::QueueManagerAttributes::MANY_HANDLES
+        {
+            new.attributes.max_handles = own.max_handles;
+        }
         let joiner = self.definitions.member(&own.name)?;
         let sides = Sides {
             joiner: &joiner,

@@ -78,7 +78,7 @@ impl Settings {
     }
 
     pub(super) fn key(&self) -> DefinitionKey {
-        DefinitionKey::Object(self.kind.class(), self.name.clone())
+        DefinitionKey::object(self.kind.class(), &self.name)
     }
 
     pub(super) fn is_own(&self) -> bool {
@@ -157,9 +157,8 @@ impl QueueManager {
             now: &ObjectMap<T::Name, T>,
         ) -> Vec<DefinitionKey> {
             let changed = names(before, now).filter_map(|name| now.get(name).or(before.get(name)));
-            let key = |it: &T| {
-                DefinitionKey::Object(it.kind_of().class(), it.identity().1.as_ref().to_owned())
-            };
+            let key =
+                |it: &T| DefinitionKey::object(it.kind_of().class(), it.identity().1.as_ref());
             changed.map(key).collect()
         }
         let mut keys = vec![DefinitionKey::QueueManager];

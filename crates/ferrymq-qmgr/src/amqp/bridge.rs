@@ -6,23 +6,28 @@
 mod calls;
 mod consumer;
 mod links;
+mod presenter;
 mod puts;
 mod settlement;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use ferrymq_amqp::{
     Command, Connection, Error, Event, LinkId, OpenRequest, Outcome, Receipt, TransactionId,
 };
 use ferrymq_engine::{BackOutCause, Failure};
+use ferrymq_proto::status::CallError;
 use ferrymq_types::{QueueName, ReasonCode, UnitOfWorkId};
 
 use super::admission::Settings;
+use super::compatibility::{Caveat, Compatibility};
 use super::{error_of, is_outage, tell, try_again};
 use crate::application::{Answer, Call, Caller, Found, call_error};
 use crate::ids;
 use calls::{Calls, Pending};
 use links::Link;
+use settlement::Joining;
 
 const REFUSALS_MAX: usize = 1024;
 
@@ -49,13 +54,22 @@ impl<'a> Peer<'a> {
 #[derive(Debug)]
 pub(super) struct Bridge {
     settings: Settings,
+    compatibility: Arc<Compatibility>,
     client_id: String,
     is_qpid_jms: bool,
     message_size_max: u32,
     calls: Calls,
+    /// Unanswered calls that use a special address of another broker.
+    caveats: BTreeMap<u64, Caveat>,
     links: BTreeMap<LinkId, Box<Link>>,
     /// Consumers that may have something to send or to fetch.
     due: BTreeSet<LinkId>,
+    /// Consumers that wait for a condition to pass, such as `GET(DISABLED)`.
+    paused: BTreeSet<LinkId>,
+    /// Deliveries whose transaction was full or had timed out. It cannot commit.
+    unjoined: Vec<Joining>,
+    /// Presettled messages that were refused.
+    discarded: u64,
     /// A transaction gets its unit of work with its first put or settlement.
     units: BTreeMap<TransactionId, UnitOfWorkId>,
     /// Why the first refused put of a unit of work was refused. The put's own answer reaches few JMS applications.
@@ -65,15 +79,25 @@ pub(super) struct Bridge {
 }
 
 impl Bridge {
-    pub(super) fn new(settings: Settings, request: &OpenRequest, message_size_max: u32) -> Self {
+    pub(super) fn new(
+        settings: Settings,
+        compatibility: Arc<Compatibility>,
+        request: &OpenRequest,
+        message_size_max: u32,
+    ) -> Self {
         Self {
             settings,
+            compatibility,
             client_id: request.container_id.clone(),
             is_qpid_jms: request.is_qpid_jms(),
             message_size_max,
             calls: Calls::default(),
+            caveats: BTreeMap::new(),
             links: BTreeMap::new(),
             due: BTreeSet::new(),
+            paused: BTreeSet::new(),
+            unjoined: Vec::new(),
+            discarded: 0,
             units: BTreeMap::new(),
             refusals: BTreeMap::new(),
             created: BTreeSet::new(),
@@ -90,6 +114,10 @@ impl Bridge {
     }
 
     pub(super) fn on_event(&mut self, peer: &mut Peer<'_>, event: Event) {
+        if let Some(session) = event.session() {
+            self.calls.enter_lane(session);
+        }
+        let ends_transaction = matches!(event, Event::Discharged { .. } | Event::Abandoned(_));
         match event {
             Event::AttachRequested(request) => self.attach(peer, *request),
             Event::Detached { link, ending } => self.detached(peer, link, &ending),
@@ -99,12 +127,13 @@ impl Bridge {
                 transaction,
                 receipt,
             } => match self.put(peer, link, &payload, transaction, &receipt) {
-                Ok(call) => {
-                    let pending = Pending::Put(link, call.put.syncpoint, receipt);
-                    self.calls.ask(Call::Put(call), pending);
+                Ok((call, caveat)) => {
+                    let pending = Pending::Put(call.put.syncpoint, receipt);
+                    self.ask(Call::Put(call), pending, caveat);
                 }
-                Err(error) => self.reject(peer, link, receipt, error),
+                Err(error) => self.reject(peer, receipt, error),
             },
+            Event::Discarded(error) => self.log_discarded(peer.caller, &error),
             Event::CreditChanged {
                 link,
                 credit,
@@ -124,6 +153,12 @@ impl Bridge {
                 transaction,
                 receipt,
             } => self.settled(peer, (link, tag), outcome, transaction, receipt),
+            // Its `commit()` waits for both answers. One packet saves a write here and a wake-up there.
+            Event::Declared { receipt, .. } if self.is_qpid_jms => {
+                if let Some(receipt) = self.calls.defer_declare(receipt) {
+                    peer.settle(receipt, Outcome::Accepted);
+                }
+            }
             Event::Declared { receipt, .. } => peer.settle(receipt, Outcome::Accepted),
             Event::Discharged {
                 transaction,
@@ -160,6 +195,9 @@ impl Bridge {
             }
             _ => {}
         }
+        if ends_transaction {
+            self.return_unjoined();
+        }
     }
 
     /// # Errors
@@ -177,14 +215,20 @@ impl Bridge {
             Answer::Failed(error) => Some(error_of(error)),
             _ => None,
         };
+        let failure = (self.caveats.remove(&call))
+            .and_then(|it| self.compatibility.conclude(peer.caller, &it, &answer))
+            .or(failure);
         let Some(pending) = self.calls.answered(call, &answer) else {
             return Ok(());
         };
+        if let Some(declare) = self.calls.take_declare(call) {
+            peer.settle(declare, Outcome::Accepted);
+        }
         match (pending, failure) {
-            (Pending::Put(_, _, receipt) | Pending::Commit(_, receipt), None) => {
+            (Pending::Put(_, receipt) | Pending::Commit(_, receipt), None) => {
                 peer.settle(receipt, Outcome::Accepted);
             }
-            (Pending::Put(link, unit, receipt), Some(error)) => {
+            (Pending::Put(unit, receipt), Some(error)) => {
                 if let Some(id) = unit {
                     // An answer that comes after its rollback's leaves an entry behind.
                     if self.refusals.len() >= REFUSALS_MAX {
@@ -194,7 +238,7 @@ impl Bridge {
                         .entry(id)
                         .or_insert_with(|| format!("a send failed with {}", error.description()));
                 }
-                self.reject(peer, link, receipt, error);
+                self.reject(peer, receipt, error);
             }
             (Pending::Commit(id, receipt), Some(error)) => {
                 self.calls
@@ -211,33 +255,71 @@ impl Bridge {
                 }
             }
             (Pending::Attach(link), None) => self.attached(peer, link, answer),
-            (Pending::Create(_), None) => {}
+            (Pending::Resume(link, wanted), None) if self.links.contains_key(&link) => {
+                self.calls
+                    .ask(Call::AttachSubscription(wanted), Pending::Attach(link));
+            }
+            (Pending::Create(_) | Pending::Resume(..) | Pending::Join(_), None) => {}
+            (Pending::Join(joining), Some(_)) => {
+                self.unjoined.push(joining);
+                self.return_unjoined();
+            }
             (Pending::Detach(link), error) => peer.detach(link, error),
             (Pending::Settle(_, receipts), None) => {
                 for (receipt, outcome) in receipts {
                     peer.settle(receipt, outcome);
                 }
             }
-            (Pending::Fetch(link), None) => {
-                let messages = match answer {
-                    Answer::Deliveries(messages) => messages,
-                    Answer::Found(Found::Message(shown)) => vec![shown.got],
-                    _ => Vec::new(),
-                };
-                if let Some(consumer) = self.consumer(link) {
-                    consumer.fetched(messages, peer.caller.now());
-                }
-            }
+            (Pending::Fetch(link), _) => self.fetched(peer, link, answer),
             // A settlement that failed is not confirmed: its messages return with the link.
             (
                 Pending::Attach(link)
                 | Pending::Create(link)
-                | Pending::Fetch(link)
+                | Pending::Resume(link, _)
                 | Pending::Settle(link, _),
                 Some(error),
             ) => self.fail(peer, link, error),
         }
         Ok(())
+    }
+
+    fn ask(&mut self, call: Call, pending: Pending, caveat: Option<Caveat>) {
+        self.calls.ask(call, pending);
+        if let Some(caveat) = caveat {
+            self.caveats.insert(self.calls.last(), caveat);
+        }
+    }
+
+    fn fetched(&mut self, peer: &mut Peer<'_>, link: LinkId, answer: Answer) {
+        let Some(consumer) = self.consumer(link) else {
+            return;
+        };
+        let messages = match answer {
+            Answer::Deliveries(messages) => messages,
+            Answer::Found(Found::Message(shown)) => vec![shown.got],
+            Answer::Failed(error) if !consumer.survives(&error) => {
+                return self.fail(peer, link, error_of(&error));
+            }
+            Answer::Paused(reason) | Answer::Failed(CallError { reason, .. }) => {
+                consumer.pause(reason);
+                self.paused.insert(link);
+                return;
+            }
+            _ => Vec::new(),
+        };
+        consumer.fetched(messages, peer.caller.now());
+    }
+
+    pub(super) fn has_paused_consumers(&self) -> bool {
+        !self.paused.is_empty()
+    }
+
+    pub(super) fn resume_consumers(&mut self) {
+        for link in std::mem::take(&mut self.paused) {
+            if let Some(consumer) = self.consumer(link) {
+                consumer.resume();
+            }
+        }
     }
 
     /// Sends what consumers have credit for, and fetches more.

@@ -1,12 +1,14 @@
 //! Runs an open connection: passes events to the bridge, its calls to the session, and the answers back, until one side ends.
 
 use std::future::poll_fn;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use ferrymq_amqp::{Command, Error, Event};
 use ferrymq_engine::Failure;
 use futures::future::BoxFuture;
+use tokio::time::{Sleep, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::bridge::{Bridge, Peer};
@@ -19,6 +21,9 @@ const STOPPED: &str = "the queue manager has stopped on this node";
 
 /// Rounds after which other tasks get a turn.
 const ROUNDS_MAX: usize = 32;
+
+/// How long a paused consumer waits before it asks for messages again.
+const PAUSE: Duration = Duration::from_millis(500);
 
 /// The way of calls to the session. Answers must be taken while it is busy, because they make room for calls.
 enum Sink {
@@ -41,6 +46,8 @@ pub(super) struct Driver {
     sink: Sink,
     answers: AnswerSource,
     phase: Phase,
+    /// Runs while consumers are paused.
+    pause: Option<Pin<Box<Sleep>>>,
     _client_id: ClientId,
 }
 
@@ -55,6 +62,7 @@ impl Driver {
             sink: Sink::Idle(sink),
             answers,
             phase: Phase::Open,
+            pause: None,
             _client_id: client_id,
         }
     }
@@ -86,6 +94,7 @@ impl Driver {
         let mut progress = self.take_answers(wire, cx)?;
         progress |= self.phase == Phase::Open && wire.read(cx);
         let events = self.take_events(wire);
+        self.poll_pause(cx);
         let mut peer = Peer::new(wire.connection(), self.answers.caller());
         if self.phase == Phase::Open {
             self.bridge.serve_consumers(&mut peer);
@@ -94,6 +103,16 @@ impl Driver {
         progress |= wire.write(cx);
         self.count(wire, events);
         Ok(progress || events > 0)
+    }
+
+    fn poll_pause(&mut self, cx: &mut Context<'_>) {
+        if self.bridge.has_paused_consumers() {
+            let pause = self.pause.get_or_insert_with(|| Box::pin(sleep(PAUSE)));
+            if pause.as_mut().poll(cx).is_ready() {
+                self.pause = None;
+                self.bridge.resume_consumers();
+            }
+        }
     }
 
     fn take_answers(

@@ -168,7 +168,7 @@ impl Wire {
         if self.connection.incomplete_bytes() > SHORT_MESSAGE_BYTES
             && let Err(error) = memory::requests::admit(&self.memory, bytes.len())
         {
-            tell(&mut self.connection, Command::Close(Some(error_of(&error))));
+            self.connection.refuse_incomplete(&error_of(&error));
         }
         self.connection.receive(self.now(), bytes);
     }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use ferrymq_engine::{BackoutResult, Got, JmsSubscription, Opened, PutDone, Reply, Subscribed};
 use ferrymq_proto::status::CallError;
-use ferrymq_types::{MessageId, ReasonCode, UnitOfWorkId};
+use ferrymq_types::{MessageId, QueueName, ReasonCode, UnitOfWorkId};
 
 /// The answer to a call of a session.
 #[derive(Debug)]
@@ -20,6 +20,8 @@ pub(crate) enum Answer {
     Found(Found),
     /// The next messages of a consumer. Each is settled by its sequence.
     Deliveries(Vec<Got>),
+    /// A fetch met a [passing condition](pauses_readers). The consumer goes on, and may fetch again later.
+    Paused(ReasonCode),
     Begun(UnitOfWorkId),
     BackedOut(Vec<BackoutResult>),
     /// With a warning, or [`ReasonCode::NONE`].
@@ -45,4 +47,18 @@ pub(crate) struct Shown {
     pub(crate) whole_length: Option<u32>,
     /// Finds a browsed message again; empty after a get.
     pub(crate) token: Bytes,
+}
+
+/// Whether a get or a browse that failed for this reason and object may succeed later through the same handle.
+pub(crate) fn pauses_readers(reason: ReasonCode, object: Option<&str>) -> bool {
+    let is_poison_queue = |name| QueueName::new(name).is_ok_and(|it| it.is_poison_queue());
+    match reason {
+        ReasonCode::GET_INHIBITED => !object.is_some_and(is_poison_queue),
+        ReasonCode::LIMIT_EXCEEDED
+        | ReasonCode::Q_SPACE_NOT_AVAILABLE
+        | ReasonCode::STORAGE_MEDIUM_FULL
+        | ReasonCode::STORAGE_NOT_AVAILABLE
+        | ReasonCode::SYNCPOINT_LIMIT_REACHED => true,
+        _ => false,
+    }
 }

@@ -80,6 +80,9 @@ pub(crate) enum Call {
     BackOut(UnitOfWorkId, Option<Box<BackOutCause>>),
     /// Ends the waiting call or the consumer with this number, or acknowledges that call's error. Not answered.
     Cancel(u64),
+    /// The following calls belong to this lane; the first is 0. No acknowledgement or commit passes a waiting put of its own lane.
+    /// Not answered.
+    Lane(u16),
     /// A call that the listener could not translate. It is answered with this failure.
     Invalid {
         why: Failure,
@@ -129,6 +132,8 @@ pub(crate) struct PutCall {
     pub(crate) delay: Duration,
     /// Unless there is a warning, a session answers with the message id alone.
     pub(crate) brief: bool,
+    /// The listener has verified the AMQP `user-id` of the message.
+    pub(crate) is_user_id_checked: bool,
 }
 
 /// A get or a browse.
@@ -164,6 +169,8 @@ pub(crate) struct ConsumeCall {
     pub(crate) settles: bool,
     /// [`Call::Credit`] tells which messages the application was given. The others do not count as failed.
     pub(crate) tells_shown: bool,
+    /// It belongs to a JMS session, which is transacted if it `tells_shown`. Only for [`Call::Prefetch`].
+    pub(crate) is_jms: bool,
     pub(crate) credit: u32,
 }
 

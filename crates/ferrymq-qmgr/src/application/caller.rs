@@ -13,6 +13,7 @@ use ferrymq_types::{
     QueueManagerName, QueueName, ReasonCode, Timestamp, TopicString, UnitOfWorkId, UnitOfWorkRow,
 };
 
+use super::ownership::Ownership;
 use super::unit_ids::UnitIds;
 use super::{OpenCall, OptionNames, call_error, failed, selector};
 use crate::authorities::Attempt;
@@ -30,6 +31,7 @@ pub(crate) struct Caller {
     pub(super) connection: Connection,
     pub(super) client: Client,
     pub(super) unit_ids: UnitIds,
+    pub(super) ownership: Ownership,
     pub(super) option_names: &'static OptionNames,
     pub(super) queue_managers: Arc<QueueManagers>,
     /// Keeps the queue manager from being deleted as unused.
@@ -70,6 +72,11 @@ impl Caller {
     pub(crate) fn is_defined(&self, queue: &QueueName) -> bool {
         let objects = self.queue_manager().objects();
         objects.queues.contains_key(queue) || objects.resolve_for_output(queue, None).is_ok()
+    }
+
+    /// The objects that commands have defined on its queue manager.
+    pub(crate) fn definitions(&self) -> Arc<ferrymq_objects::QueueManager> {
+        self.queue_manager().objects()
     }
 
     pub(crate) fn is_model(&self, queue: &QueueName) -> bool {
@@ -136,6 +143,16 @@ impl Caller {
         self.may_open(&call.name, &wanted)?;
         let objects = queue_manager.objects();
         let makes_queue = self.is_model(&call.name.queue);
+        // The creator would receive the messages for a name that may be closed to it.
+        if makes_queue
+            && ferrymq_authority::records_decide(&objects)
+            && let Ok(name) = QueueName::new(&call.dynamic_name)
+            && name.is_cut()
+        {
+            let text =
+                "this is the adapted form of a longer name; create the queue under that name";
+            return Err(failed(ReasonCode::DYNAMIC_Q_NAME_ERROR, Some(&name)).explained(text));
+        }
         // Definitions may lead messages to the name of a new queue.
         if makes_queue
             && let Ok(name) = QueueName::new(&call.dynamic_name)
@@ -264,6 +281,9 @@ impl Caller {
         let queue_manager = self.queue_manager();
         let topic = queue_manager.objects().resolve_topic(object, string);
         let topic = topic.as_ref().map_or("", TopicString::as_str);
+        if wanted.contains(&Authority::Subscribe) {
+            self.check_topic_owner(topic)?;
+        }
         self.client.asker.may_topic(queue_manager, topic, wanted)
     }
 }

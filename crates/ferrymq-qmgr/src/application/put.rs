@@ -8,7 +8,7 @@ use ferrymq_proto::status::CallError;
 use ferrymq_types::{AccountingToken, ApplicationType, QueueName, ReasonCode, rfh2};
 
 use super::unit_ids::with_client_id;
-use super::{Caller, PutCall, failed};
+use super::{Caller, PutCall, failed, user_id};
 use crate::engine_thread::handle::unexpected;
 
 const DELAY_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
@@ -41,6 +41,10 @@ impl Caller {
     /// Puts a message outside a session.
     pub(crate) async fn put(&self, call: PutCall) -> Result<PutDone, CallError> {
         let token = call.put.token;
+        if token.is_some() {
+            // Users have separate shares of the stored tokens.
+            self.identify();
+        }
         let fail = |failure| self.error(with_client_id(failure, token));
         let request = self.put_request(call).map_err(fail)?;
         match self.connection.ask(request).await.map_err(fail)? {
@@ -67,6 +71,9 @@ impl Caller {
             descriptor.user_identifier.clone_from(&self.client.user);
             descriptor.accounting_token = AccountingToken::default();
             descriptor.application_identity_data.clear();
+            if !call.is_user_id_checked && !asker.user.administrator {
+                user_id::remove_foreign(&mut descriptor.properties, self.user())?;
+            }
         }
         if put.context != Context::SetAll {
             descriptor

@@ -76,6 +76,7 @@ impl Caller {
     ) -> Result<Option<Sequence>, Failure> {
         if let Some(name) = named {
             self.may_open(&ObjectName::local(name.clone()), &[authority])?;
+            self.identify_reader(name);
         }
         if token.is_empty() {
             return Ok(None);

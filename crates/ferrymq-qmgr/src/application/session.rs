@@ -51,7 +51,7 @@ pub(crate) struct SessionOptions {
     /// The connection that `DISPLAY CONN` shows and `STOP CONN` may cut.
     pub(crate) peer: Option<PeerInfo>,
     pub(crate) mobility: Mobility,
-    /// Other calls pass puts that wait for room. For a protocol whose producers and consumers share a session in no common order.
+    /// Other calls pass puts that wait for room. For a protocol that carries several orders of calls: see [`Call::Lane`].
     pub(crate) parks_puts: bool,
 }
 
@@ -91,7 +91,8 @@ struct Calls {
 const fn weight(kind: Kind) -> u32 {
     match kind {
         Kind::Get(_) | Kind::Browse(_) => GET_WEIGHT,
-        Kind::Silent => 0,
+        // Consumers have their own limit. They last, and must not keep other calls waiting.
+        Kind::Silent | Kind::Consume(_) => 0,
         _ => 1,
     }
 }
@@ -134,7 +135,7 @@ impl Caller {
         self.connection.share_turns_with(None);
         let asker = &self.client.asker;
         self.connection.introduce(&asker.application);
-        self.connection.run_as(&asker.user).await;
+        self.identify();
         let address = options.peer.as_ref().map(|p| p.address.ip().to_string());
         let status = ConnectionStatus {
             id: self.connection.id().0,
@@ -279,6 +280,10 @@ impl Session {
                 } => {
                     self.ask(&mut asked, &mut credits).await?;
                     self.fetch(consumer, messages, waits)?;
+                    continue;
+                }
+                Call::Lane(lane) => {
+                    self.parked.enter_lane(lane);
                     continue;
                 }
                 Call::Interrupt(consumer) => {

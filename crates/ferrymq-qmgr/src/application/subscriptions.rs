@@ -63,7 +63,7 @@ impl Caller {
 
     /// Outside a session the engine does not know the user yet, and would allow the subscriptions of all users.
     async fn ask_as_user(&self, request: ClientRequest) -> Result<Reply, Failure> {
-        self.connection.run_as(&self.client.asker.user).await;
+        self.identify();
         self.connection.ask(Request::Client(request)).await
     }
 }

@@ -68,6 +68,8 @@ pub(crate) fn is_dead_letter_queue(objects: &QueueManager, name: &str) -> bool {
     let Ok(queue) = QueueName::new(name) else {
         return false;
     };
+    let current = objects.current_name(&queue);
+    let name = current.as_ref().unwrap_or(&queue).as_str();
     let is_marked = matches!(objects.queues.get(&queue), Some(Queue::Local(local)) if objects.usage_of(local).keeps_failed());
     let mut shared = objects
         .redelivery

@@ -40,6 +40,10 @@ impl AllowedOpens {
         name: &ObjectName,
         wanted: &[Authority],
     ) {
+        // The application's name may become known without a change of the definitions.
+        if name.queue.stem().is_some() {
+            return;
+        }
         let mut opens = self.opens();
         opens.truncate(REMEMBERED_MAX - 1);
         opens.push_front(Open {

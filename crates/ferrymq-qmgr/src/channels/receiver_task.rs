@@ -75,7 +75,7 @@ pub(crate) async fn converse(initiator: &Arc<ChannelInitiator>, bound: Bound) {
     let channel = bound.bind.channel.clone();
     let registration = initiator.register(channel.clone(), inputs, machine.clone());
     let connection = handle.connect();
-    connection.run_as(bound.authority.user()).await;
+    connection.run_as(bound.authority.user());
     let tls = initiator.dialer().connections.tls();
     let is_partner = tls.is_some_and(|tls| tls.current().is_partner_channel(channel.as_str()));
     let (sender, id) = (&bound.bind.queue_manager, bound.bind.queue_manager_id);

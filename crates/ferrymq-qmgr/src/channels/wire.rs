@@ -12,8 +12,8 @@ use ferrymq_channel::{
 use ferrymq_objects::MessageCompression;
 use ferrymq_proto::{convert, v1};
 use ferrymq_types::{
-    ChannelName, Message, MessageDescriptor, QueueManagerId, QueueManagerName, ReasonCode,
-    Timestamp, UnitOfWorkId,
+    ChannelName, Message, MessageDescriptor, QueueManagerId, QueueManagerName, QueueName,
+    ReasonCode, Timestamp, UnitOfWorkId,
 };
 use futures::StreamExt as _;
 
@@ -123,6 +123,14 @@ pub(super) fn bind_to_wire(b: Bind, count: Option<FastCount>) -> pb::RunRequest 
     }
 }
 
+/// Partners of every release understand this form of a queue name.
+fn mq_name(name: String) -> String {
+    match QueueName::mq_form(&name) {
+        std::borrow::Cow::Owned(adapted) => adapted,
+        std::borrow::Cow::Borrowed(_) => name,
+    }
+}
+
 /// The frames of the wire for one frame of a sender.
 pub(crate) fn sender_to_wire(
     frame: SenderFrame,
@@ -137,7 +145,7 @@ pub(crate) fn sender_to_wire(
             let cut = cut(&m.message, now, packing);
             let mut frames = whole(Frame::Message(pb::BatchMessage {
                 number: m.number,
-                remote_queue: m.remote_queue,
+                remote_queue: mq_name(m.remote_queue),
                 remote_queue_manager: m.remote_queue_manager,
                 message: Some(cut.message),
                 following: cut.following,
@@ -153,7 +161,7 @@ pub(crate) fn sender_to_wire(
         SenderFrame::Fast(m) => {
             let cut = cut(&m.message, now, packing);
             let mut frames = whole(Frame::Fast(pb::FastMessage {
-                remote_queue: m.remote_queue,
+                remote_queue: mq_name(m.remote_queue),
                 remote_queue_manager: m.remote_queue_manager,
                 message: Some(cut.message),
                 following: cut.following,
@@ -229,6 +237,7 @@ fn cut(message: &Message, now: Timestamp, packing: &Packing) -> Cut {
         })
         .collect();
     let mut descriptor = convert::descriptor_to_wire(&message.descriptor, 0, now);
+    descriptor.reply_to_queue = mq_name(descriptor.reply_to_queue);
     failure_history::attach(&message.descriptor, &mut descriptor);
     let descriptor = Some(descriptor);
     let is_packed = compression != MessageCompression::None;
@@ -610,6 +619,17 @@ mod tests {
 
     fn sender_to_wire(frame: SenderFrame, now: Timestamp) -> Vec<pb::RunRequest> {
         super::sender_to_wire(frame, now, &Packing::default())
+    }
+
+    #[test]
+    fn queue_names_cross_the_wire_in_the_form_that_older_partners_know() {
+        let mut frame = batch_message(1);
+        if let SenderFrame::Message(m) = &mut frame {
+            m.remote_queue = "order-events".into();
+            m.message.descriptor.reply_to_queue = "order-events".into();
+        }
+        let sent = format!("{:?}", sender_to_wire(frame, NOW));
+        assert_eq!(sent.matches("order_events.90025F8E59BEBED3").count(), 2);
     }
 
     #[tokio::test]

@@ -1,7 +1,7 @@
 //! What a change of definitions means for failed messages.
 
 use ferrymq_engine::{DeadLetterReply, DeadLetterRequest};
-use ferrymq_mqsc::{Answer, dead_letter_problem};
+use ferrymq_mqsc::{Answer, dead_letter_problem, exclusive_model_problem};
 use ferrymq_objects::{Action, AttributeValue, DeleteKind, ObjectKind, OperatorMessage};
 use ferrymq_types::QueueName;
 
@@ -9,7 +9,7 @@ use super::Executor;
 use crate::engine_thread::dead_letters::ask;
 
 impl Executor<'_> {
-    /// After a successful change: releases a faulted queue on `GET(ENABLED)`, and warns of unusable targets and of removed dead letters.
+    /// After a successful change: releases a faulted queue on `GET(ENABLED)`, and warns of unusable targets, exclusive `AUTOQ` models and removed dead letters.
     pub(super) async fn follow_up(&self, action: Option<&Action>, answer: Answer) -> Answer {
         let (kind, name, get) = match action.filter(|_| answer.is_done()) {
             Some(Action::Alter {
@@ -37,6 +37,9 @@ impl Executor<'_> {
         let mut remark = |id, text| remarks.push(OperatorMessage { id, text });
         if let Some(problem) = dead_letter_problem(&self.objects(), kind, name) {
             remark("FMQ8301W", format!("{name}: {problem}."));
+        }
+        if let Some(problem) = exclusive_model_problem(&self.objects(), kind, name) {
+            remark("FMQ8305W", format!("{name}: {problem}."));
         }
         let request = match kind {
             ObjectKind::Redelivery => Some(DeadLetterRequest::TakeOverdue),

@@ -213,7 +213,7 @@ impl Others<'_> {
         let request = PrepareChangeRequest {
             queue_manager: name.to_string(),
             step: step.into(),
-            object: self.object.clone(),
+            object: QueueName::mq_form(&self.object).into_owned(),
             who: self.who.to_owned(),
         };
         let run = async {

@@ -241,6 +241,11 @@ impl Admission {
         self.admit_waiting(state, || now);
     }
 
+    pub(super) fn reserved_bytes(&self) -> u64 {
+        let state = self.state();
+        state.window.bytes() + state.light_bytes
+    }
+
     /// Since when puts have needed a checkpoint.
     pub(super) fn short_since(&self) -> Option<Instant> {
         self.state().journal.short_since()

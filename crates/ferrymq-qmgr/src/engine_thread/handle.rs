@@ -15,6 +15,7 @@ use ferrymq_types::{
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
+use super::long_names::LongNames;
 use crate::answers::{Answers, CallTag, Kind};
 use crate::authority_cache::Authorities;
 use crate::clock::Clock;
@@ -126,6 +127,7 @@ struct Shared {
     callers: Arc<()>,
     started: Timestamp,
     authorities: Authorities,
+    long_names: LongNames,
     /// Cancelled when the thread has ended and has let go of its store.
     ended: CancellationToken,
 }
@@ -196,6 +198,7 @@ impl QueueManagerHandle {
                 callers: Arc::default(),
                 started: clock.now(),
                 authorities: Authorities::default(),
+                long_names: LongNames::default(),
                 ended: CancellationToken::new(),
             }),
         }
@@ -224,6 +227,10 @@ impl QueueManagerHandle {
     /// What its users may do.
     pub(crate) fn authorities(&self) -> &Authorities {
         &self.shared.authorities
+    }
+
+    pub(crate) fn long_names(&self) -> &LongNames {
+        &self.shared.long_names
     }
 
     /// Has the engine put an event message.
@@ -525,7 +532,7 @@ impl Connection {
     }
 
     /// Says whose connection this is, before the requests that follow. A name that `SUBUSER` cannot hold is replaced by its hash.
-    pub(crate) async fn run_as(&self, user: &ferrymq_authority::User) {
+    pub(crate) fn run_as(&self, user: &ferrymq_authority::User) {
         let name = &user.name;
         let user_fits = name.len() <= 64 && name.trim() == name && !name.contains(char::is_control);
         let request = ferrymq_engine::ClientRequest::RunAs {
@@ -536,8 +543,7 @@ impl Connection {
             },
             administrator: user.administrator,
         };
-        // The engine applies it at once, so nobody needs the answer. A failure means that the engine has stopped.
-        drop(self.start(Request::Client(request)).await);
+        self.tell(Request::Client(request));
     }
 
     /// As [`Connection::introduce`], for a connection of one call: only if an event may come of it.

@@ -63,13 +63,16 @@ impl Reservations {
         self.done.push(reservation);
     }
 
-    pub(super) fn update(&mut self, room: Room, now: Instant) {
+    /// Returns the bytes that the engine may write without a reservation.
+    pub(super) fn update(&mut self, room: Room, now: Instant) -> u64 {
         self.is_disk_full = room.is_disk_full;
         if room.free > 0 {
             self.overdraft_left = room.with_overdraft();
         }
         self.admission.update(room, now);
         self.done.clear();
+        let reserved = self.admission.reserved_bytes();
+        room.with_overdraft().saturating_sub(reserved)
     }
 
     /// The periodic work. Returns why puts wait, unless a store reports that itself.
@@ -129,5 +132,9 @@ mod tests {
         }
         assert_eq!(copies.len(), 15);
         assert!(admission.reserve(producer, 1000).is_err());
+        let room = Room::new(pressure, true, false);
+        assert_eq!(reservations.update(room, Instant::now()), 0);
+        drop((publications, copies));
+        assert_eq!(reservations.update(room, Instant::now()), 15 << 20);
     }
 }

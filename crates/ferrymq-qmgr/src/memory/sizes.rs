@@ -12,7 +12,7 @@ use crate::descriptors;
 const INDEX_BYTES: u64 = 128;
 
 /// The memory of a unit of work's outcome.
-const OUTCOME_BYTES: u64 = 160;
+const OUTCOME_BYTES: u64 = 192;
 const OUTCOMES_MIN: usize = 50_000;
 
 /// The part of the limit for each network thread. A busy one keeps partly used pages for every size of message.

@@ -7,7 +7,7 @@ use ferrymq_deadletter::{Alert, fits};
 use ferrymq_engine::{QueueStatistics, RaisedAlert, Reply, Request};
 use ferrymq_metadata::Role;
 use ferrymq_objects::Usage;
-use ferrymq_types::{JobState, ReasonCode, Timestamp};
+use ferrymq_types::{JobState, QueueName, ReasonCode, Timestamp};
 
 use super::Wanted;
 use super::reading::{Kind, Labels, Metric, Reading};
@@ -281,6 +281,7 @@ async fn of_queue_manager(
     let diagnosis = crate::channels::diagnose(&local.channels, &queues, now).await?;
     super::holds::add(&diagnosis, &is_wanted, &labels, reading);
     let queues_max = section.max_objects;
+    super::outcomes::add(&connection, labels(Vec::new()), reading).await?;
     super::redistribution::add(&connection, queues_max, &is_wanted, &labels, reading).await?;
     let queues = queues.iter().filter(|(name, _)| is_wanted(name.as_str()));
     let mut others: BTreeMap<&str, (Metric, f64)> = BTreeMap::new();
@@ -323,15 +324,17 @@ async fn of_queue_manager(
 /// Whether an object is among those of the configuration and of the question.
 fn is_wanted(section: &MetricsSection, wanted: &Wanted, name: &str) -> bool {
     let asked = wanted.r#match.as_ref();
+    let adapted = QueueName::mq_form(name);
+    let matches = |pattern: &str| fits(pattern, name) || pattern == adapted;
     let configured =
         section
             .objects
             .iter()
             .fold(false, |is_in, pattern| match pattern.strip_prefix('!') {
-                Some(pattern) => is_in && !fits(pattern, name),
-                None => is_in || fits(pattern, name),
+                Some(pattern) => is_in && !matches(pattern),
+                None => is_in || matches(pattern),
             });
-    configured && asked.is_none_or(|pattern| fits(pattern, name))
+    configured && asked.is_none_or(|pattern| matches(pattern))
 }
 
 fn of_dead_letters(

@@ -5,6 +5,7 @@ mod dead_letters;
 mod health;
 mod holds;
 mod measures;
+mod outcomes;
 mod reading;
 mod redistribution;
 mod replicas;

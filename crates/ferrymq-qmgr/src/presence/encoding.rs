@@ -59,7 +59,7 @@ pub(super) fn encode(presence: &Presence, started: Timestamp) -> Bytes {
         }
     };
     let offers = presence.offers.iter().map(|(queue, offer)| WireOffer {
-        queue: queue.to_string(),
+        queue: queue.mq_name().to_owned(),
         room: offer.room,
         grant: offer.grant,
         consumers: offer.consumers.iter().map(consumer).collect(),
@@ -68,7 +68,11 @@ pub(super) fn encode(presence: &Presence, started: Timestamp) -> Bytes {
         started: started.as_millis(),
         cluster: presence.cluster.to_string(),
         offers: offers.collect(),
-        draining: presence.draining.iter().map(ToString::to_string).collect(),
+        draining: presence
+            .draining
+            .iter()
+            .map(|queue| queue.mq_name().to_owned())
+            .collect(),
     };
     wire.encode_to_vec().into()
 }
@@ -97,7 +101,9 @@ fn consumer(wire: WireConsumer) -> Option<(ConsumerFilter, Readiness)> {
         group_id: id(wire.group_id)?.map(CorrelationId::new),
         ..MatchIds::default()
     };
-    let selector = wire.selector.map(|text| Selector::parse(&text));
+    let selector = wire
+        .selector
+        .map(|text| Selector::parse_for_consumer(&text));
     let selector = selector.transpose().ok()?.map(Arc::new);
     let readiness = if wire.is_waiting {
         Readiness::Waiting

@@ -258,6 +258,10 @@ fn may_put(principal: &Principal, objects: &QueueManager, target: &Target) -> bo
         if queue_manager.is_empty() && is_dead_letter_queue(objects, queue) {
             return true;
         }
+        // The profiles of a dynamic queue cannot be found from such a name.
+        if name.queue.is_cut() && objects.resolve_for_output(&name.queue, named).is_err() {
+            return false;
+        }
         let names = ferrymq_authority::opened(objects, &name.queue, named);
         ferrymq_authority::check(
             objects,

@@ -70,6 +70,9 @@ const QUEUE: &[Name] = &[
         "NPMCLASS",
         &[("NORMAL", 0), ("HIGH", 10)],
     ),
+    // These two are ours.
+    ("OrderAction", "ORDERACT", &[("CONTINUE", 0), ("HOLD", 1)]),
+    ("OrderKey", "ORDERKEY", &[]),
     ("ProcessName", "PROCESS", &[]),
     (
         "PropertyControl",

@@ -13,7 +13,7 @@ use ferrymq_objects::{
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::admin_v1::monitor_client::MonitorClient;
 use ferrymq_proto::admin_v1::monitor_server::{Monitor, MonitorServer};
-use ferrymq_types::{MESSAGE_LENGTH_MAX, ReasonCode, Timestamp};
+use ferrymq_types::{MESSAGE_LENGTH_MAX, QueueName, ReasonCode, Timestamp};
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
@@ -221,8 +221,12 @@ async fn queues(
             Queue::Alias(_) | Queue::Model(_) | Queue::Remote(_) => None,
         })
         .collect();
+    let whole = QueueName::mq_form(prefix);
     let mut queues: Vec<_> = all()
-        .filter(|queue| queue.base().name.as_str().starts_with(prefix))
+        .filter(|queue| {
+            let name = &queue.base().name;
+            name.as_str().starts_with(prefix) || name.mq_name() == whole
+        })
         .map(|queue| {
             let name = &queue.base().name;
             queue_summary(queue, statistics.get(name), backout_queues.contains(name))

@@ -40,6 +40,7 @@ DEFINE CHANNEL(EVE) CHLTYPE(SVRCONN) MCAUSER('eve')
 ALTER QMGR AUTHREC(ENABLED)
 SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('alice','bob') AUTHADD(CONNECT)
 SET AUTHREC OBJTYPE(QUEUE) PROFILE('**') PRINCIPAL('alice') AUTHADD(PUT,GET,BROWSE)
+SET AUTHREC OBJTYPE(QUEUE) PROFILE(SYSTEM.DEFAULT.MODEL.QUEUE) PRINCIPAL('bob') AUTHADD(INQ,DSP)
 SET AUTHREC OBJTYPE(QUEUE) PROFILE(Q) PRINCIPAL('bob') AUTHADD(PUT,GET)";
 
 pub(super) struct Rig {
@@ -166,6 +167,10 @@ pub(super) struct Session {
 }
 
 impl Session {
+    pub(super) fn caller(&self) -> &Caller {
+        self.sink.caller()
+    }
+
     /// Sends one frame, and returns the number of its first call.
     pub(super) async fn send(&mut self, calls: Vec<Call>) -> u64 {
         let first = self.next_id;
@@ -242,6 +247,7 @@ pub(super) fn put(queue: &str, data: &str) -> PutCall {
         expiry: None,
         delay: Duration::ZERO,
         brief: false,
+        is_user_id_checked: false,
     }
 }
 
@@ -266,6 +272,7 @@ pub(super) fn consume(queue: &str, credit: u32) -> Call {
         input: InputUse::Shared,
         settles: true,
         tells_shown: true,
+        is_jms: false,
         credit,
     })
 }

@@ -69,7 +69,25 @@ fn the_ids_of_a_native_message_match_in_both_notations() {
             &format!("NOT JMSMessageID <> 'ID:AMQP_BINARY:{qpid}'"),
             &format!("JMSCorrelationID IN ('x', 'ID:AMQP_BINARY:{correlation}')"),
             &format!("JMSCorrelationID NOT IN ('ID:AMQP_BINARY:{qpid}')"),
-            "JMSTimestamp = 9",
+            "JMSTimestamp = 5",
         ],
     );
+    check(&[], &["JMSTimestamp = 9"]);
+}
+
+#[test]
+fn a_forged_remainder_is_not_searched_beyond_its_bytes() {
+    let nulls = b"\x00\x53\x74\xf0\x00\x00\x00\x05\xff\xff\xff\xff\x40";
+    let forged = PropertyValue::Bytes(nulls[..].into());
+    check(&[(AMQP_PROPERTY, forged)], &["JMSXAppID IS NULL"]);
+}
+
+#[test]
+fn regression_a_consumer_selects_a_thousand_open_requests() {
+    let ids = Vec::from_iter((0..1000).map(|n| format!("Camel-{n:032}")));
+    let text = format!("JMSCorrelationID='{}'", ids.join("' OR JMSCorrelationID='"));
+    let selector = Selector::parse_for_consumer(&text).unwrap();
+    assert_eq!(selector.correlation_ids(), ids);
+    // Older releases must be able to read a selector that is stored.
+    assert_eq!(Selector::parse(&text).unwrap_err().reason().get(), 2519);
 }

@@ -81,6 +81,9 @@ pub(crate) struct BenchArgs {
     /// Puts per unit of work [default: no syncpoint]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub(crate) syncpoint: Option<u32>,
+    /// Number of JMSXGroupID values that put and putget give their messages in turn [default: none]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    pub(crate) keys: Option<u32>,
     /// After the last put, stop when no message arrives for this long
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = parse::duration)]
     pub(crate) idle: Duration,

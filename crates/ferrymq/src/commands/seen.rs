@@ -66,7 +66,7 @@ impl Seen {
 /// The definition that a displayed object is; its status is none.
 fn key(noun: DisplayNoun, displayed: &DisplayedObject) -> Option<DefinitionKey> {
     let name = displayed.attributes.first()?.value.as_deref()?;
-    let object = |class| Some(DefinitionKey::Object(class, name.to_owned()));
+    let object = |class| Some(DefinitionKey::object(class, name));
     match noun {
         DisplayNoun::QueueManager => Some(DefinitionKey::QueueManager),
         DisplayNoun::Queue { .. } => object(ObjectClass::Queue),

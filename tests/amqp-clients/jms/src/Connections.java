@@ -52,7 +52,7 @@ class Connections extends Cases {
 
     @Test
     void destinationOptionsAndModelQueuesAreRefused() throws Exception {
-        for (String address : new String[] {"queue:///" + name + "?targetClient=1", "SYSTEM.DEFAULT.MODEL.QUEUE"}) {
+        for (String address : new String[] {"queue:///" + name + "?priority=1", "SYSTEM.DEFAULT.MODEL.QUEUE"}) {
             Queue refused = session.createQueue(address);
             String text = assertThrows(InvalidDestinationException.class, () -> session.createProducer(refused)).getMessage();
             assertTrue(text.contains("options are not supported") || text.contains("is a model queue"), text);
@@ -69,9 +69,49 @@ class Connections extends Cases {
         send(session, deleted, "unread");
         send(session, left, "unread");
         deleted.delete();
-        assertThrows(InvalidDestinationException.class, () -> send(session, session.createQueue(deleted.getQueueName()), "late"));
+        assertThrows(InvalidDestinationException.class, () -> owner.createSession().createConsumer(session.createQueue(deleted.getQueueName())));
         owner.close();
-        assertThrows(InvalidDestinationException.class, () -> send(session, session.createQueue(left.getQueueName()), "late"));
+        assertTrue(Node.refusal("browse", left.getQueueName()).contains("2085"));
+    }
+
+    @Test
+    void aTemporaryQueueTakesSeveralConsumersOfItsConnection() throws Exception {
+        Queue replies = session.createTemporaryQueue();
+        session.createConsumer(replies, "JMSCorrelationID = 'other'");
+        send(session, replies, "reply");
+        expectOnly(replies, "reply");
+    }
+
+    @Test
+    void aLateReplyIsDiscardedAndItsRequestIsConsumed() throws Exception {
+        TemporaryQueue replies = session.createTemporaryQueue();
+        Message request = session.createMessage();
+        request.setJMSReplyTo(replies);
+        session.createProducer(queue).send(request);
+        Session server = connect().createSession(Session.SESSION_TRANSACTED);
+        MessageConsumer requests = server.createConsumer(queue);
+        Destination replyTo = receive(requests).getJMSReplyTo();
+        MessageProducer cached = server.createProducer(replyTo);
+        cached.send(server.createTextMessage("uncommitted"));
+        replies.delete();
+        cached.send(server.createTextMessage("cached"));
+        send(server, replyTo, "named");
+        server.createProducer(null).send(replyTo, server.createTextMessage("anonymous"));
+        server.commit();
+        expectOnly(requests);
+        Node.ferrymq("put", replies.getQueueName(), "native");
+    }
+
+    @Test
+    void neitherANativeGetNorAWildcardTakesAReply() throws Exception {
+        Queue replies = session.createTemporaryQueue();
+        send(session, replies, "confidential");
+        assertTrue(Node.refusal("get", replies.getQueueName()).contains("only the connection"));
+        assertTrue(Node.ferrymq("browse", replies.getQueueName()).contains("confidential"));
+        MessageConsumer wildcard = connect().createSession().createConsumer(session.createTopic("TEMP/#"));
+        send(session, session.createTemporaryTopic(), "confidential");
+        send(session, session.createTopic("TEMP/" + name), "public");
+        expectOnly(wildcard, "public");
     }
 
     @Test

@@ -4,6 +4,7 @@ import jakarta.jms.*;
 import java.util.HexFormat;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
+import java.util.regex.Pattern;
 import org.junit.jupiter.api.Test;
 
 /** Messages between JMS and the command line, which uses gRPC. */
@@ -76,6 +77,66 @@ class NativeInterfaces extends Cases {
         Node.ferrymq("reply", name, "--text", "pong", "--count", "1");
         Message reply = expect(session.createConsumer(replies, "JMSCorrelationID = '" + request.getJMSMessageID() + "'"), "pong", 1);
         assertEquals(request.getJMSMessageID(), reply.getJMSCorrelationID());
+    }
+
+    /** Answers the next request as an MQ program does: from its descriptor alone, and with its persistence. */
+    private void answer(String copiedId) throws Exception {
+        String request = Node.ferrymq("get", name, "-o", "ndjson");
+        Node.ferrymq("put", field(request.substring(request.indexOf("\"reply_to\"")), "queue"), "pong", "--persistent", "--correl", field(request, copiedId));
+    }
+
+    private static String field(String json, String key) {
+        return Pattern.compile('"' + key + "\":\"(.*?)\"").matcher(json).results().findFirst().orElseThrow().group(1);
+    }
+
+    private String request(Queue replies) throws JMSException {
+        Message request = session.createTextMessage("ping");
+        request.setJMSReplyTo(replies);
+        request.setJMSCorrelationID("order-17");
+        session.createProducer(queue).send(request);
+        return request.getJMSMessageID();
+    }
+
+    @Test
+    void theReplyOfAnMqServiceIsSelectedAmongHundredsOfOpenRequests() throws Exception {
+        Node.mqsc("DEFINE QLOCAL('" + name + "-replies')");
+        Queue replies = session.createQueue(name + "-replies");
+        String id = request(replies);
+        answer("message_id");
+        String selector = ("JMSCorrelationID = '" + id + "0' OR ").repeat(300) + "JMSCorrelationID = '" + id + "'";
+        assertEquals(id, receive(session.createConsumer(replies, selector)).getJMSCorrelationID());
+    }
+
+    @Test
+    void aSelectorRestoresAnIdThatThisNodeNeverSaw() throws Exception {
+        Node.ferrymq("put", name, "pong", "--correl", "783137");
+        assertEquals("x17", receive(session.createConsumer(queue, "JMSCorrelationID IN ('x1', 'x17')")).getJMSCorrelationID());
+    }
+
+    @Test
+    void aRequesterWithoutASelectorSeesItsIdsOnATemporaryQueue() throws Exception {
+        Session other = connect().createSession();
+        Queue replies = other.createTemporaryQueue();
+        MessageConsumer consumer = other.createConsumer(replies);
+        String id = request(replies);
+        answer("message_id");
+        assertEquals(id, receive(consumer).getJMSCorrelationID());
+        request(replies);
+        answer("correl_id");
+        assertEquals("order-17", receive(consumer).getJMSCorrelationID());
+    }
+
+    @Test
+    void aNativePublicationNamesItsTopicAndSenderAndCanBeForwarded() throws Exception {
+        String selector = "JMSDestination LIKE '%/eu' AND JMSXAppID IS NOT NULL AND JMSMessageID IS NOT NULL AND JMSTimestamp > 0";
+        MessageConsumer consumer = session.createConsumer(session.createTopic(name + "/#"), selector);
+        Node.ferrymq("pub", name + "/eu", "x");
+        Message message = receive(consumer);
+        assertEquals(session.createTopic(name + "/eu"), message.getJMSDestination());
+        assertNotNull(message.getStringProperty("JMSXUserID"));
+        assertContains(message.getStringProperty("JMSXAppID"), "ferrymq");
+        session.createProducer(queue).send(message);
+        expectOnly(queue, "x");
     }
 
     @Test

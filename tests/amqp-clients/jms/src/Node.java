@@ -38,14 +38,23 @@ final class Node {
 
     /** Runs the command line as an administrator, and returns its output. It must succeed. */
     static String ferrymq(String... arguments) throws Exception {
+        return run(true, arguments);
+    }
+
+    /** Runs a command that must fail, and returns its error output. */
+    static String refusal(String... arguments) throws Exception {
+        return run(false, arguments);
+    }
+
+    private static String run(boolean succeeds, String... arguments) throws Exception {
         List<String> command = new ArrayList<>(List.of(arguments));
         command.add(0, System.getenv("FERRYMQ_BIN"));
         Process process = new ProcessBuilder(command).start();
         process.getOutputStream().close();
         String output = new String(process.getInputStream().readAllBytes(), UTF_8);
         String errors = new String(process.getErrorStream().readAllBytes(), UTF_8);
-        assertEquals(0, process.waitFor(), command + "\n" + output + errors);
-        return output;
+        assertEquals(succeeds, process.waitFor() == 0, command + "\n" + output + errors);
+        return succeeds ? output : errors;
     }
 
     static String mqsc(String... commands) throws Exception {

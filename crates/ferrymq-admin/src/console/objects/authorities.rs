@@ -241,7 +241,7 @@ impl<'a> Record<'a> {
         let of_profile = match self.profile {
             Some(_) => String::new(),
             None => format!(
-                "Expected at most {AUTHORITY_PROFILE_LENGTH_MAX} characters of A-Z a-z 0-9 . / _ % and the wildcards ? * **, or @class."
+                "Expected at most {AUTHORITY_PROFILE_LENGTH_MAX} characters of A-Z a-z 0-9 . / _ % and the wildcards ? * **, or @class. A queue profile may also have - and :, and 255 characters."
             ),
         };
         let of_entity = if self.entity.is_none() {

@@ -11,7 +11,12 @@ use crate::error::Result;
 use crate::mqsc::Object;
 
 /// Queue attributes that apply to the messages already on the queue, and how.
-const OF_QUEUES: [(&str, &str); 6] = [
+const OF_QUEUES: [(&str, &str); 8] = [
+    ("ORDERKEY", "Gets wait until their keys have been read."),
+    (
+        "ORDERACT",
+        "This decides whether the failed ones are held or dead-lettered.",
+    ),
     ("MSGDLVSQ", "They will be delivered in the new order."),
     (
         "BOTHRESH",

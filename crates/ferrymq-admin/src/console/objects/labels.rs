@@ -74,6 +74,8 @@ const SECTIONS: &[(&str, Labels)] = &[
             ("DEFPSIST", "Default persistence"),
             ("DEFPRTY", "Default priority"),
             ("MSGDLVSQ", "Delivery order"),
+            ("ORDERKEY", "Property for order per key"),
+            ("ORDERACT", "Action when a message with a key fails"),
             ("SHARE", "Several consumers"),
             ("DEFSOPT", "Default input mode"),
             ("NPMCLASS", "Non-persistent message class"),

@@ -2,7 +2,7 @@
 
 use ferrymq_mqsc::Command;
 use ferrymq_proto::admin_v1 as pb;
-use ferrymq_types::ReasonCode;
+use ferrymq_types::{QueueName, ReasonCode};
 
 use super::fields::{Inputs, Values};
 use super::kind::{Family, Kind};
@@ -169,7 +169,8 @@ async fn find(visit: &Visit, family: Family, name: &str) -> Result<Object> {
     let found = family.display(visit, qmgr, name, "ALL").await?;
     let found = found.into_iter().find(|object| {
         let mut keys = family.keys().iter();
-        object.get(family.noun()) == name
+        let own = object.get(family.noun());
+        (own == name || (family.noun() == "QUEUE" && QueueName::are_same(own, name)))
             && (params.get("type")).is_none_or(|word| word == family.type_of(object))
             && keys.all(|key| object.get(key) == params.raw(key))
     });

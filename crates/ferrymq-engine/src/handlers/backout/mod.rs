@@ -23,7 +23,7 @@ use crate::handlers::moves::move_handler;
 use crate::handlers::planning::{Apart, Plan, planning_handler};
 use crate::handlers::readers::reader_handler;
 use crate::jobs::Jobs;
-use crate::journal::{Journal, earlier};
+use crate::journal::{Journal, Producer, earlier};
 use crate::limits::BACKOUT_THRESHOLD_REACHED;
 use crate::queues::{Cause, Failed, Queues};
 use crate::requests::Requests;
@@ -88,6 +88,8 @@ impl BackoutHandler<'_> {
         id: UnitOfWorkId,
         cause: &AttributedCause,
     ) -> Position {
+        let unit = self.transactions.get(id);
+        let producer = unit.map(|unit| self.connections.producer(unit.connection, None));
         let after = self.back_out_quietly(step, id, cause);
         self.journal.remember_outcome(
             UnitOfWorkRow {
@@ -98,6 +100,7 @@ impl BackoutHandler<'_> {
             },
             after,
             false,
+            producer.unwrap_or_default(),
         );
         after
     }
@@ -274,7 +277,8 @@ impl BackoutHandler<'_> {
             };
             let change = Change::SetUnitOfWork(row.clone());
             let position = self.journal.write(step, vec![change]);
-            self.journal.remember_outcome(row, position, true);
+            self.journal
+                .remember_outcome(row, position, true, Producer::default());
         }
     }
 }

@@ -40,6 +40,8 @@ impl BackoutHandler<'_> {
             };
         }
         self.transactions.own_unit(connection, of)?;
+        self.transactions
+            .note_settlement(self.queues, of, messages.len());
         // A unit of work of its own, under the caller's id or one that only this step knows.
         let unit = id.unwrap_or(UnitOfWorkId::NONE);
         self.transactions

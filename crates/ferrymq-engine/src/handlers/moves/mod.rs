@@ -211,7 +211,7 @@ impl MoveHandler<'_> {
     }
 
     pub(crate) fn restore(&mut self, step: &mut Step<'_>, name: QueueName, got: Got) -> Position {
-        let sequence = self.journal.next_sequence();
+        let mut sequence = self.journal.next_sequence();
         let mut entry = new_entry(&got.message, sequence, State::Available);
         let queue = self
             .catalog
@@ -234,6 +234,15 @@ impl MoveHandler<'_> {
             });
             return self.carry_out(step, plan);
         };
+        let q = self
+            .queues
+            .get(queue)
+            .filter(|q| q.has_key_for(&got.message.descriptor));
+        if q.is_some_and(|q| q.entry(got.sequence).is_none()) {
+            // It stays ahead of the later messages of its key.
+            sequence = got.sequence;
+            self.requests.repeat_fetches(queue, sequence);
+        }
         entry.backout_count = got.backout_count;
         let mut changes = Vec::new();
         if entry.is_persistent() {

@@ -71,7 +71,8 @@ impl PlanningHandler<'_> {
             .dead_letter_queue_name
             .as_ref()
             == Some(&name);
-        let local = match self.catalog.qmgr().queues.get(&name) {
+        let qmgr = self.catalog.qmgr();
+        let local = match qmgr.former_target(&name).or_else(|| qmgr.queues.get(&name)) {
             // An application created it before a definition gave the name to the queue manager.
             Some(Queue::Local(local)) if local.definition_type.is_temporary() => {
                 return Err(ReasonCode::OBJECT_TYPE_ERROR);
@@ -134,7 +135,7 @@ impl PlanningHandler<'_> {
             cause_hash: failed.cause_hash,
             cause: failed.cause.to_string(),
             queue_manager: queue_manager.clone(),
-            queue: name.clone(),
+            queue: self.catalog.storable(name),
             sequence,
             failed: 0,
             last_consumer: failed.consumer.to_string(),
@@ -163,6 +164,12 @@ impl PlanningHandler<'_> {
         plan: &mut Plan,
     ) -> bool {
         let failed = self.dead_letters.explain(sequence, failed);
+        let q = self.queues.get(queue);
+        if failed.reason != EXPIRED && q.is_some_and(|q| q.holds_failed(&row.descriptor)) {
+            let reason = failed.reason;
+            self.plan_hold(step, (queue, sequence), failed, reason, plan);
+            return false;
+        }
         let (report, persistence) = (row.descriptor.report, row.descriptor.persistence);
         let reported = failed.reason != EXPIRED && report.exception() != RequestedReport::No;
         if reported && !plan.is_alone {

@@ -233,6 +233,7 @@ impl PlanningHandler<'_> {
             length_of(&new_row),
             State::Fetching,
         );
+        self.queues.add_key(to, new_sequence, &new_row.descriptor);
         let operation = plan.operation.id;
         let detail = if is_dead {
             Detail::of_dead_letter(old.persistence)

@@ -186,7 +186,7 @@ impl PlanningHandler<'_> {
         (name, queue_manager): (&QueueName, Option<&QueueManagerName>),
         plan: &mut Plan,
     ) -> Result<Destination, ReasonCode> {
-        if failed_on_foreign_route(&moving.row) {
+        if failed_on_foreign_route(self.catalog.qmgr(), &moving.row) {
             let me = self.catalog.qmgr().attributes.name.as_str();
             let there = moving.origin.elsewhere.as_deref().unwrap_or(me);
             plan.operation.set_target(format!("{name}@{there}"));

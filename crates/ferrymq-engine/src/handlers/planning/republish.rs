@@ -62,7 +62,7 @@ impl PlanningHandler<'_> {
         if let Some(named) = named {
             return Ok((named == name).then_some(to));
         }
-        if failed_on_foreign_route(row) {
+        if failed_on_foreign_route(self.catalog.qmgr(), row) {
             return Err(ReasonCode::UNKNOWN_XMIT_Q);
         }
         check_publication(self.catalog.qmgr(), row, origin)?;
@@ -156,7 +156,7 @@ impl PlanningHandler<'_> {
                 ReasonCode::PUBLICATION_FAILURE
             });
         }
-        self.reserve_copies(&copies, plan)?;
+        self.reserve_copies(&copies, order, plan)?;
         if order.dry_run {
             plan.operation.reserved.clone_from(&copies.planned);
         }
@@ -170,8 +170,13 @@ impl PlanningHandler<'_> {
             && newest.is_none_or(|entry| entry.put_time <= descriptor.put_time)
     }
 
-    /// Counts the copies against memory and the plan's write set.
-    fn reserve_copies(&self, copies: &Copies, plan: &mut Plan) -> Result<(), ReasonCode> {
+    /// Counts the copies against memory, the journal and the plan's write set.
+    fn reserve_copies(
+        &mut self,
+        copies: &Copies,
+        order: &Order<'_>,
+        plan: &mut Plan,
+    ) -> Result<(), ReasonCode> {
         let room = copies.room();
         let write_set_max = self.catalog.limits().write_set_bytes_max;
         if room.write_bytes > write_set_max {
@@ -185,6 +190,11 @@ impl PlanningHandler<'_> {
             return Err(ReasonCode::SYNCPOINT_LIMIT_REACHED);
         }
         room.check_memory(self.bodies)?;
+        let left = self.catalog.retry_room().checked_sub(room.write_bytes);
+        let left = left.ok_or(ReasonCode::STORAGE_MEDIUM_FULL)?;
+        if !order.dry_run {
+            self.catalog.set_retry_room(left);
+        }
         plan.copy_bytes = bytes;
         Ok(())
     }

@@ -174,7 +174,10 @@ impl PlanningHandler<'_> {
         self.check_return(&moving, plan)?;
         let name = moving.origin.queue.clone();
         let name = name
-            .filter(|_| moving.origin.elsewhere.is_none() && !failed_on_foreign_route(&moving.row))
+            .filter(|_| {
+                moving.origin.elsewhere.is_none()
+                    && !failed_on_foreign_route(self.catalog.qmgr(), &moving.row)
+            })
             .ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
         let target = match self.catalog.qmgr().queues.get(&name) {
             Some(Queue::Local(local)) => local.clone(),

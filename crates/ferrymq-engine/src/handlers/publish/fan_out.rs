@@ -113,7 +113,11 @@ impl CopyHandler<'_> {
             }
             if publisher
                 .is_some_and(|(connection, client_id)| subscription.excludes(connection, client_id))
-                || !subscription.wants(&publication.message.descriptor, step.now)
+                || !subscription.wants(
+                    &publication.message.descriptor,
+                    publication.topic.as_str(),
+                    step.now,
+                )
             {
                 continue;
             }
@@ -138,7 +142,7 @@ impl CopyHandler<'_> {
                 }
                 Err(reason) => copies.give_up(Note {
                     message_id: publication.message.descriptor.message_id,
-                    from: queue,
+                    from: self.catalog.storable(&queue),
                     to: None,
                     reason: AccountReason::Discarded(reason),
                     who: format!("publication for subscription {name}"),

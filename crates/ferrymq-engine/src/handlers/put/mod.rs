@@ -1,6 +1,7 @@
 //! Putting: resolve, check, number, and either wait for the unit of work or be journaled at once.
 
 mod context;
+mod late_reply;
 mod placement;
 
 use std::borrow::Cow;
@@ -27,7 +28,7 @@ use crate::handlers::messages::message_handler;
 use crate::handlers::routing::{Report, routing_handler};
 use crate::jobs::Jobs;
 use crate::journal::Journal;
-use crate::queues::{Known, QueueState, Queues};
+use crate::queues::{Known, Queues};
 use crate::routes::Routes;
 use crate::topics::Topics;
 use crate::transactions::Transactions;
@@ -70,11 +71,15 @@ impl PutHandler<'_> {
         names: Names,
     ) -> Answer {
         let name = match &put.object {
-            Object::Handle(handle) => Cow::Owned(self.connections.handle_for_output(
-                self.queues,
-                connection,
-                *handle,
-            )?),
+            Object::Handle(handle) => {
+                match self
+                    .connections
+                    .handle_for_output(self.queues, connection, *handle)
+                {
+                    Ok(name) => Cow::Owned(name),
+                    Err(why) => return self.discard_if_late(step, connection, &put, why),
+                }
+            }
             Object::Named(name) => Cow::Borrowed(name),
             // It was published.
             Object::Topic(_) => return Err(ReasonCode::UNEXPECTED_ERROR.into()),
@@ -83,7 +88,7 @@ impl PutHandler<'_> {
             .queue_manager
             .as_ref()
             .unwrap_or(&self.catalog.qmgr().attributes.name);
-        let destination = [name.queue.as_str(), queue_manager.as_str()];
+        let destination = [name.queue.mq_name(), queue_manager.as_str()];
         put.token = put.token.map(|token| with_destination(token, &destination));
         if let Some(token) = put.token {
             if put.syncpoint.is_some() {
@@ -105,7 +110,10 @@ impl PutHandler<'_> {
         let (syncpoint, token, due) = (put.syncpoint, put.token, put.options.deliver_at);
         let qmgr = Arc::clone(self.catalog.qmgr());
         let wish = self.connections.wish(connection, &put);
-        let mut route = routing_handler!(self).route(&qmgr, &name, &wish)?;
+        let mut route = match routing_handler!(self).route(&qmgr, &name, &wish) {
+            Ok(route) => route,
+            Err(why) => return self.discard_if_late(step, connection, &put, why),
+        };
         let pin = Pin::of(self.connections, connection, &put, &name);
         drop(name);
         if let (Object::Handle(handle), Some(place)) = (&put.object, route.place.take()) {
@@ -179,7 +187,7 @@ impl PutHandler<'_> {
                 Position::ZERO
             }
             (None, None) if due.is_none() => {
-                self.put_now(step, checked.queue, checked.message, token)
+                self.put_now(step, connection, checked.queue, checked.message, token)
             }
             (None, report) => {
                 // The message, its delay and its report: all or nothing.
@@ -263,6 +271,7 @@ impl PutHandler<'_> {
     fn put_now(
         &mut self,
         step: &mut Step<'_>,
+        connection: ConnectionId,
         queue: ObjectId,
         message: Message,
         token: Option<UnitOfWorkId>,
@@ -276,7 +285,10 @@ impl PutHandler<'_> {
             message_id: Some(entry.message_id),
         });
         let (changes, kept) = if entry.is_persistent() {
-            let backlog = self.queues.get(queue).map_or(0, QueueState::depth);
+            let backlog = self
+                .queues
+                .get(queue)
+                .map_or(0, |q| q.backlog_of_put(&message.descriptor));
             // A dead letter is examined when it is inserted.
             let is_needed = Bodies::caches(&message, backlog)
                 || Known::of(&message.descriptor, &message.header).is_some();
@@ -284,6 +296,7 @@ impl PutHandler<'_> {
                 let row = self.journal.new_row(&message, entry.body);
                 ((row, message.body.clone()), Some(Arc::new(message)))
             } else {
+                self.queues.add_key(queue, sequence, &message.descriptor);
                 (self.journal.split_message(message, entry.body), None)
             };
             let mut changes = self.journal.new_changes();
@@ -296,8 +309,9 @@ impl PutHandler<'_> {
         };
         let position = self.journal.write_any(step, changes);
         if let Some(row) = outcome {
+            let producer = self.connections.producer(connection, Some(queue));
             self.journal
-                .remember_outcome(row, position, position > Position::ZERO);
+                .remember_outcome(row, position, position > Position::ZERO, producer);
         }
         self.queues.count_put(queue, step.now);
         message_handler!(self).insert_shown(queue, sequence, entry, kept, position);

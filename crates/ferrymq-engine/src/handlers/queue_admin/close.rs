@@ -5,6 +5,7 @@ use ferrymq_types::{ObjectId, Position, ReasonCode};
 use super::QueueAdminHandler;
 use crate::api::{Answer, CloseOption, ConnectionId, Failure, HandleId, Reply, Step};
 use crate::catalog::ID_BIT;
+use crate::connections::QueueUse;
 use crate::handlers::readers::reader_handler;
 use crate::queues::{Cause, ChannelCause};
 use crate::topics::is_managed;
@@ -121,6 +122,9 @@ impl QueueAdminHandler<'_> {
         {
             return Err(ReasonCode::NOT_AUTHORIZED.into());
         }
+        let queue = (id, &definition.base.name);
+        self.connections
+            .check_private(self.catalog, handle.0, queue, QueueUse::Change)?;
         let in_the_way = self
             .queues
             .get(id)

@@ -104,6 +104,7 @@ impl QueueAdminHandler<'_> {
             .catalog
             .local(queue)
             .map_err(|reason| Failure::of(reason, queue))?;
+        provisioning_handler!(self).complete_name(step, queue);
         self.alter_dynamic(step, id, attributes)
             .map_err(|failure| Failure::of(failure.reason, queue))
     }

@@ -78,7 +78,7 @@ impl RedriveHandler<'_> {
         }
         plan.notes.push(Note {
             message_id: message.descriptor.message_id,
-            from: name.clone(),
+            from: self.catalog.storable(name),
             to: Some(name.to_string()),
             reason: AccountReason::Restored,
             who: who.to_owned(),

@@ -23,7 +23,7 @@ impl RedriveHandler<'_> {
     pub(crate) fn plan_job(
         &mut self,
         step: &mut Step<'_>,
-        order: JobOrder,
+        mut order: JobOrder,
         last: Option<Sequence>,
     ) -> Answer {
         filter_of(&order.filter)?;
@@ -35,6 +35,10 @@ impl RedriveHandler<'_> {
                 .is_ok_and(|found| found.remote.is_some())
         {
             return Err(Failure::of(ReasonCode::OPTIONS_ERROR, target));
+        }
+        let named = order.to.iter_mut().chain(&mut order.filter.origin);
+        for name in named.chain([&mut order.from]) {
+            *name = self.catalog.storable(name);
         }
         self.jobs.create(self.journal, step, order, last)
     }

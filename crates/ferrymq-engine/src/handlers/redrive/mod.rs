@@ -462,7 +462,7 @@ impl RedriveHandler<'_> {
             let message_id = row.descriptor.message_id;
             let moving = Moving {
                 queue: page.queue,
-                from: page.request.from.clone(),
+                from: self.catalog.storable(&page.request.from),
                 sequence,
                 row,
                 entry,
@@ -471,9 +471,10 @@ impl RedriveHandler<'_> {
             };
             let result =
                 planning_handler!(self).plan_operator_move(step, &page.request, moving, &mut plan);
-            answer.waits_for = result
-                .err()
-                .filter(|reason| *reason == ReasonCode::Q_FULL && page.request.job.is_some());
+            answer.waits_for = result.err().filter(|reason| {
+                [ReasonCode::Q_FULL, ReasonCode::STORAGE_MEDIUM_FULL].contains(reason)
+                    && page.request.job.is_some()
+            });
             if plan.is_full || answer.waits_for.is_some() {
                 // The next page begins with it.
                 answer.examined = answer.examined.saturating_sub(1);

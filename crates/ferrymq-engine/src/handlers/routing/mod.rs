@@ -161,11 +161,11 @@ impl RoutingHandler<'_> {
             Persistence::Persistent
                 if queue.definition_type == DefinitionType::TemporaryDynamic =>
             {
-                if !is_of_jms(&descriptor) {
+                if !is_of_jms(&descriptor) && !self.catalog.is_jms_queue(queue.base.id) {
                     let reason = ReasonCode::PERSISTENT_NOT_ALLOWED;
                     return Err(Failure::of(reason, &queue.base.name));
                 }
-                // JMS sends persistent messages by default, also to temporary queues.
+                // JMS sends persistent messages by default, also to temporary queues, and an MQ reply copies that.
                 descriptor.persistence = Persistence::NonPersistent;
             }
             Persistence::Persistent if !self.catalog.puts_allowed() => {
@@ -251,7 +251,9 @@ impl RoutingHandler<'_> {
         match QueueName::new(&descriptor.reply_to_queue) {
             Ok(name) => {
                 let (queue, queue_manager) = self.catalog.qmgr().resolve_reply_to(&name, None);
-                descriptor.reply_to_queue = queue.to_string();
+                queue
+                    .short_name()
+                    .clone_into(&mut descriptor.reply_to_queue);
                 descriptor.reply_to_queue_manager = queue_manager.to_string();
             }
             // No name of a queue; IBM MQ leaves the check to whoever replies.

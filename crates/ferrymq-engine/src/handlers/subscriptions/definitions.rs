@@ -159,6 +159,7 @@ impl SubscriptionHandler<'_> {
             if let Ok(mut subscription) = made {
                 subscription.managed = managed;
                 subscription.jms = jms;
+                self.protect_queue(&subscription);
                 self.topics.add(row.number, subscription, step.now);
                 self.topics
                     .adopt_subscription_policy(self.catalog, self.queues, row.number);

@@ -3,6 +3,7 @@
 //! Source: Jakarta Messaging 3.1, "Receiving messages from topics".
 
 use ferrymq_objects::Attributes;
+use ferrymq_selector::SELECTOR_LENGTH_MAX;
 use ferrymq_types::{AttributeValue, Position, ReasonCode};
 
 use super::{SubscriptionHandler, differences};
@@ -13,6 +14,12 @@ use crate::topics::{JmsTerms, Subscription, jms_subscription_name};
 
 /// `SELECTOR` holds one line, so line breaks and tabs between tokens become spaces. 2519 for a control character in a string.
 fn one_line(selector: &str) -> Result<String, Failure> {
+    if selector.trim().len() > SELECTOR_LENGTH_MAX {
+        let text = format!(
+            "the selector of a subscription can have {SELECTOR_LENGTH_MAX} bytes; shorten it with IN or LIKE"
+        );
+        return Err(Failure::of(ReasonCode::SELECTION_STRING_ERROR, &text));
+    }
     let mut in_string = false;
     let line = selector.trim().chars().map(|c| {
         in_string ^= c == '\'';

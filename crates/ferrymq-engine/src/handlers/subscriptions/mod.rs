@@ -18,7 +18,7 @@ use crate::api::{
     Opened, Reply, RequestId, Step, Subscribe, Subscribed, TopicName,
 };
 use crate::bodies::Bodies;
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, Owner};
 use crate::connections::Connections;
 use crate::dead_letters::DeadLetters;
 use crate::events::Events;
@@ -32,7 +32,7 @@ use crate::requests::Requests;
 use crate::routes::Routes;
 use crate::topics::{
     DURABLE_QUEUES, JmsTerms, NON_DURABLE_QUEUES, Origin, SUBSCRIPTIONS_MAX, Subscription,
-    TopicHandle, Topics, resolve_topic,
+    TopicHandle, Topics, is_temporary_topic, resolve_topic,
 };
 use crate::transactions::Transactions;
 
@@ -157,6 +157,15 @@ impl SubscriptionHandler<'_> {
             .topics
             .attach(number, (connection, handle), step.now)
             .ok_or(ReasonCode::NO_SUBSCRIPTION)?;
+        if let (Origin::NonDurable, Some((queue, _))) = (subscription.origin, &subscription.managed)
+            && !resumed
+            && subscription.jms.is_some()
+            && let Some(mut owner) = self.connections.as_owner(connection)
+        {
+            let is_temporary = is_temporary_topic(subscription.terms.topic.as_str());
+            owner.connection = owner.connection.filter(|_| is_temporary);
+            self.catalog.set_owner(*queue, owner);
+        }
         let subscribed = Subscribed {
             handle,
             name: subscription.name().to_owned(),
@@ -167,6 +176,20 @@ impl SubscriptionHandler<'_> {
             resumed,
         };
         Ok((position.max(subscription.position), subscribed))
+    }
+
+    /// Reserves the queue of a durable JMS subscription for the user who may resume it.
+    fn protect_queue(&mut self, subscription: &Subscription) {
+        if let (Origin::Durable, Some((queue, _))) = (subscription.origin, &subscription.managed)
+            && subscription.jms.is_some()
+            && subscription.definition.has_fixed_user()
+        {
+            let owner = Owner {
+                user: subscription.terms.user.clone(),
+                connection: None,
+            };
+            self.catalog.set_owner(*queue, owner);
+        }
     }
 
     /// 2035 if the subscription is reserved for another user.
@@ -344,6 +367,7 @@ impl SubscriptionHandler<'_> {
             q.changed(position);
         }
         subscription.position = position;
+        self.protect_queue(&subscription);
         self.topics.add(number, subscription, step.now);
         self.topics
             .adopt_subscription_policy(self.catalog, self.queues, number);

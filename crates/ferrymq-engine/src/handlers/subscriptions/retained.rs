@@ -151,7 +151,8 @@ impl SubscriptionHandler<'_> {
         };
         let subscription = self.topics.subscription(p.subscription);
         let descriptor = &publication.message.descriptor;
-        if !subscription.is_some_and(|s| s.wants(descriptor, step.now)) {
+        if !subscription.is_some_and(|s| s.wants(descriptor, publication.topic.as_str(), step.now))
+        {
             return Ok(());
         }
         let attributes = self.topics.attributes(publication.topic.as_str());

@@ -378,3 +378,20 @@ fn with_authority_records_only_a_known_and_authorised_receiver_publishes_by_a_re
         2
     );
 }
+
+#[test]
+fn u19_retried_publications_take_only_the_room_that_puts_have_left() {
+    let w = &mut bench(Limits::default()).w;
+    let body = "x".repeat(10_000);
+    (0..2).for_each(|_| dead_letter(w, PUBLICATIONS, &body));
+    w.engine.set_retry_room(15_000);
+    let done = page(w, request("DLQ", MoveTo::Origin));
+    assert_eq!(done.moved, 1);
+    assert_eq!(done.refused[0].1, ReasonCode::STORAGE_MEDIUM_FULL);
+
+    start_job(w, "DLQ", 1);
+    assert_eq!(w.browse_texts("ALL").len(), 1);
+    w.engine.set_retry_room(15_000);
+    wait(w, 2 * SECOND);
+    assert_eq!(w.browse_texts("ALL").len(), 2, "the job has waited");
+}

@@ -301,3 +301,35 @@ fn regression_a_remote_dead_letter_queue_does_not_guess_the_route() {
         }
     }
 }
+
+#[test]
+fn regression_an_unmarked_dead_letter_from_elsewhere_is_retried_only_by_an_unambiguous_name() {
+    for author in ["backout", "operator"] {
+        for (queue, queue_manager, is_refused) in [
+            ("BO", "QM1", true),
+            ("THERE", "QM2", true),
+            ("OTHER", "QM2", false),
+        ] {
+            let w = &mut two_routes(13);
+            let mut dead = put("DLQ", "payment");
+            dead.descriptor.add_hop();
+            let (descriptor, reason) = (&mut dead.descriptor, ReasonCode::Q_FULL);
+            dead.header = DeadLetterHeader::wrap(
+                descriptor,
+                &dead.header,
+                reason,
+                queue,
+                queue_manager,
+                author,
+                w.now,
+            );
+            w.put(dead);
+            if is_refused {
+                assert_eq!(refusal_of_retry(w), ReasonCode::UNKNOWN_XMIT_Q);
+            } else {
+                retry(w);
+                assert_eq!(w.depth("QM2"), 1);
+            }
+        }
+    }
+}

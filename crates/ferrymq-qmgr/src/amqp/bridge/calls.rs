@@ -4,7 +4,7 @@ use ferrymq_amqp::{LinkId, Outcome, Receipt};
 use ferrymq_types::{Sequence, UnitOfWorkId};
 use rustc_hash::FxHashMap;
 
-use super::settlement::Decision;
+use super::settlement::{Decision, Joining};
 use crate::application::{Answer, Call};
 
 /// Calls that may wait to be submitted. Beyond it no input is handled.
@@ -14,12 +14,15 @@ const WAITING_MAX: usize = 1024;
 #[derive(Debug)]
 pub(super) enum Pending {
     Create(LinkId),
+    /// The lookup of a subscription that may be resumed, but not created.
+    Resume(LinkId, Box<ferrymq_engine::JmsSubscription>),
     Attach(LinkId),
     Detach(LinkId),
-    Put(LinkId, Option<UnitOfWorkId>, Receipt),
+    Put(Option<UnitOfWorkId>, Receipt),
     Fetch(LinkId),
     /// With the confirmations that the consumer waits for.
     Settle(LinkId, Vec<(Receipt, Outcome)>),
+    Join(Joining),
     Commit(UnitOfWorkId, Receipt),
     Rollback(UnitOfWorkId, Option<Receipt>),
 }
@@ -37,9 +40,12 @@ struct Settling {
 #[derive(Debug, Default)]
 pub(super) struct Calls {
     last: u64,
+    lane: u16,
     waiting: Vec<(u64, Call)>,
     settling: Option<Settling>,
     pending: FxHashMap<u64, Pending>,
+    /// Declares that are answered with the commit of this number.
+    declares: FxHashMap<u64, Receipt>,
 }
 
 impl Calls {
@@ -62,6 +68,26 @@ impl Calls {
     pub(super) fn ask(&mut self, call: Call, pending: Pending) {
         self.tell(call);
         self.pending.insert(self.last, pending);
+    }
+
+    /// The following calls are those of this AMQP session.
+    pub(super) fn enter_lane(&mut self, session: u16) {
+        if std::mem::replace(&mut self.lane, session) != session {
+            self.tell(Call::Lane(session));
+        }
+    }
+
+    /// Keeps a declare that directly follows a commit of its session until that is answered. Returns a declare to answer now.
+    pub(super) fn defer_declare(&mut self, receipt: Receipt) -> Option<Receipt> {
+        if matches!(self.pending.get(&self.last), Some(Pending::Commit(..))) {
+            self.declares.insert(self.last, receipt)
+        } else {
+            Some(receipt)
+        }
+    }
+
+    pub(super) fn take_declare(&mut self, commit: u64) -> Option<Receipt> {
+        self.declares.remove(&commit)
     }
 
     /// The number of the latest call.
@@ -94,15 +120,21 @@ impl Calls {
     /// What an answer is for. A consumer's call stays pending until its error.
     pub(super) fn answered(&mut self, call: u64, answer: &Answer) -> Option<Pending> {
         match (self.pending.get(&call)?, answer) {
-            (Pending::Fetch(link), Answer::Deliveries(_)) => Some(Pending::Fetch(*link)),
+            (Pending::Fetch(link), Answer::Deliveries(_) | Answer::Paused(_)) => {
+                Some(Pending::Fetch(*link))
+            }
             _ => self.pending.remove(&call),
         }
     }
 
     fn end_settling(&mut self) {
         if let Some(it) = self.settling.take() {
+            let pending = match it.decision {
+                Decision::Join(unit) => Pending::Join(Joining::new(it.link, unit, &it.deliveries)),
+                _ => Pending::Settle(it.link, it.receipts),
+            };
             let call = it.decision.into_call(it.consumer, it.deliveries);
-            self.ask(call, Pending::Settle(it.link, it.receipts));
+            self.ask(call, pending);
         }
     }
 }

@@ -5,17 +5,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ferrymq_amqp::message::{Delivery, to_amqp};
-use ferrymq_amqp::{AttachRequest, Command, CommandError, Error, LinkId, Payload};
-use ferrymq_conversion::Representation;
+use ferrymq_amqp::{AttachRequest, Command, CommandError, Error, LinkId};
 use ferrymq_engine::{Browse, BrowseStep, Get, Got, HandleId, InputUse, PropertyOption, Source};
-use ferrymq_types::{MessageDescriptor, ReasonCode, Timestamp};
+use ferrymq_proto::status::CallError;
+use ferrymq_types::{ReasonCode, Timestamp};
 
 use super::Peer;
 use super::calls::{Calls, Pending};
+use super::presenter::Presenter;
 use super::settlement::{Decision, EXPIRY_MARGIN, Unsettled};
-use crate::application::{Call, Caller, ConsumeCall, ReadCall, Wait};
-use crate::conversion::Reading;
+use crate::application::{Call, Caller, ConsumeCall, ReadCall, Wait, pauses_readers};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Mode {
@@ -41,6 +40,7 @@ pub(super) struct Consumer {
     /// The call of the session's consumer, or of the latest browse.
     call: u64,
     mode: Mode,
+    presenter: Presenter,
     fetch: Option<Fetch>,
     /// Fetched, and held up by back pressure.
     unsent: VecDeque<Got>,
@@ -49,6 +49,8 @@ pub(super) struct Consumer {
     drains: bool,
     /// A look found nothing, and no credit has arrived since it began.
     is_empty: bool,
+    /// Its last fetch met a passing condition. It asks again when it is resumed, or for a new drain.
+    is_paused: bool,
     unsettled: Unsettled,
     unsettled_max: u32,
 }
@@ -57,6 +59,7 @@ impl Consumer {
     pub(super) fn start(
         request: &AttachRequest,
         handle: HandleId,
+        presenter: Presenter,
         is_qpid_jms: bool,
         caller: &Caller,
         calls: &mut Calls,
@@ -77,6 +80,7 @@ impl Consumer {
                 settles: mode == Mode::Settles,
                 // In a transaction Qpid JMS settles each message before the application gets it.
                 tells_shown: is_qpid_jms && request.is_transacted,
+                is_jms: is_qpid_jms,
                 credit: 0,
             };
             calls.ask(Call::Prefetch(consume), Pending::Fetch(request.link));
@@ -85,14 +89,20 @@ impl Consumer {
             link: request.link,
             call: calls.last(),
             mode,
+            presenter,
             fetch: None,
             unsent: VecDeque::new(),
             credit: 0,
             drains: false,
             is_empty: false,
+            is_paused: false,
             unsettled: Unsettled::new(is_qpid_jms, request.is_transacted),
             unsettled_max: caller.unsettled_max(),
         }
+    }
+
+    pub(super) const fn is_browser(&self) -> bool {
+        matches!(self.mode, Mode::Browses(_))
     }
 
     pub(super) const fn call(&self) -> u64 {
@@ -105,6 +115,7 @@ impl Consumer {
 
     pub(super) fn set_credit(&mut self, credit: u32, drains: bool) {
         (self.credit, self.drains, self.is_empty) = (credit, drains, false);
+        self.is_paused &= !drains;
         if self.fetch == Some(Fetch::Looks) {
             // It may have begun before a put that the peer knows of.
             self.fetch = Some(Fetch::Interrupted);
@@ -122,6 +133,24 @@ impl Consumer {
             }
         }
         self.unsent.extend(messages);
+    }
+
+    /// Whether a failed browse leaves it paused. A drain of a disabled queue fails, because its end would claim an empty queue.
+    pub(super) fn survives(&self, error: &CallError) -> bool {
+        self.is_browser()
+            && pauses_readers(error.reason, error.object.as_deref())
+            && !(self.drains && error.reason == ReasonCode::GET_INHIBITED)
+    }
+
+    pub(super) fn pause(&mut self, reason: ReasonCode) {
+        let has_looked = self.fetch.take() == Some(Fetch::Looks);
+        // A busy queue manager may have a message for it in a moment, so a drain waits for that.
+        self.is_empty = has_looked && reason != ReasonCode::LIMIT_EXCEEDED;
+        self.is_paused = has_looked || !self.drains;
+    }
+
+    pub(super) const fn resume(&mut self) {
+        self.is_paused = false;
     }
 
     pub(super) fn leave(&self, calls: &mut Calls, perhaps_shown: bool) {
@@ -162,7 +191,9 @@ impl Consumer {
                     self.set_credit(0, false);
                 }
             }
-            None if wanted > 0 && self.unsent.is_empty() => self.ask_for(wanted, calls),
+            None if wanted > 0 && self.unsent.is_empty() && !self.is_paused => {
+                self.ask_for(wanted, calls)
+            }
             None => {}
         }
         Ok(())
@@ -173,7 +204,7 @@ impl Consumer {
             && let Some(mut got) = self.unsent.pop_front()
         {
             let tag = self.unsettled.next_tag();
-            let payload = payload_of(&mut got, peer.caller);
+            let payload = self.presenter.payload(&mut got, peer.caller);
             let (link, size) = (self.link, payload.size());
             match peer
                 .connection
@@ -241,24 +272,4 @@ const fn read_call<R>(request: R, wait: Wait) -> ReadCall<R> {
         convert: None,
         data_max: None,
     }
-}
-
-/// Text is sent in UTF-8. What cannot be converted arrives as bytes.
-fn payload_of(got: &mut Got, caller: &Caller) -> Payload {
-    let descriptor = &got.message.descriptor;
-    let backouts = descriptor.backouts(got.backout_count);
-    if descriptor.format == MessageDescriptor::FORMAT_STRING
-        && descriptor.coded_character_set_id != MessageDescriptor::CCSID_UTF8
-    {
-        let reading = Reading {
-            target: Some(Representation::of(&MessageDescriptor::default())),
-            ..Reading::default()
-        };
-        reading.apply(got);
-    }
-    let queue_manager = caller.queue_manager_name().as_str();
-    to_amqp(
-        &got.message,
-        &Delivery::new(queue_manager, backouts, caller.now()),
-    )
 }

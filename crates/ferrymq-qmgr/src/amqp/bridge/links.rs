@@ -9,26 +9,31 @@ use ferrymq_types::ReasonCode;
 
 use super::calls::{Calls, Pending};
 use super::consumer::Consumer;
+use super::presenter::Presenter;
 use super::{Bridge, Peer, refused};
 use crate::amqp::{names, tell};
 use crate::application::{Answer, Call, Caller, OpenCall, object_name};
-use crate::ids;
 
 /// Links of a connection. The protocol's own limit is higher, and ends the connection.
-const LINKS_MAX: usize = 1000;
+const LINKS_MAX: usize = 10_000;
 
-/// A temporary topic is this and 32 hexadecimal digits.
-const TEMPORARY_TOPICS: &str = "TEMP/";
+/// Consumers among them. The session's own limit is higher, and would refuse one only after its link is attached.
+const CONSUMERS_MAX: usize = 1000;
+
+/// Browsers among them. More waiting ones would leave the session no room for other calls.
+const BROWSERS_MAX: usize = 192;
+
+/// Bytes of all their selectors. A parsed one takes several times its length.
+const SELECTOR_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 #[derive(Debug)]
 pub(super) struct Link {
     part: Part,
+    selector_bytes: usize,
     /// What it has open, in the order of closing.
     handles: Vec<HandleId>,
     /// The durable subscription that is deleted if the peer closes the link.
     durable: Option<String>,
-    /// The address of the temporary destination that it created.
-    temporary: Option<String>,
 }
 
 #[derive(Debug)]
@@ -75,21 +80,57 @@ const fn close(handle: HandleId) -> Call {
 impl Bridge {
     pub(super) fn attach(&mut self, peer: &mut Peer<'_>, mut request: AttachRequest) {
         let id = request.link;
-        let call = match self.opening(peer.caller, &mut request) {
+        let caveat = match self.compatibility.check_link(peer.caller, &request) {
+            Ok(caveat) => caveat,
+            Err(error) => return peer.detach(id, Some(error)),
+        };
+        let call = match self.opening(peer.caller, &mut request, caveat.is_none()) {
             Ok(call) => call,
             Err(error) => return peer.detach(id, Some(error)),
         };
         let link = Link {
+            selector_bytes: request.terminus.selector.as_ref().map_or(0, String::len),
             part: Part::Attaching(request),
             handles: Vec::new(),
             durable: None,
-            temporary: None,
         };
         self.links.insert(id, Box::new(link));
         match call {
-            Some(call) => self.calls.ask(call, Pending::Attach(id)),
+            Some(Call::AttachSubscription(wanted)) if caveat.is_some() => {
+                let find = Call::FindSubscription(wanted.name.clone().unwrap_or_default());
+                self.ask(find, Pending::Resume(id, wanted), caveat);
+            }
+            Some(call) => self.ask(call, Pending::Attach(id), caveat),
             None => self.attached(peer, id, Answer::Done(ReasonCode::NONE)),
         }
+    }
+
+    fn check_room(&self, request: &AttachRequest) -> Result<(), Error> {
+        let browses = request.terminus.is_browser;
+        let is_alike = |part: &Part| match part {
+            Part::Attaching(it) => it.role == Role::Consumer && it.terminus.is_browser == browses,
+            Part::Consumer(it) => it.is_browser() == browses,
+            Part::Producer(..) | Part::Lookup => false,
+        };
+        let alike = || self.links.values().filter(|it| is_alike(&it.part)).count();
+        let selector_bytes = || {
+            self.links
+                .values()
+                .map(|it| it.selector_bytes)
+                .sum::<usize>()
+        };
+        let (max, kind) = match request.role {
+            _ if self.links.len() >= LINKS_MAX => (LINKS_MAX, "links"),
+            Role::Consumer if browses && alike() >= BROWSERS_MAX => (BROWSERS_MAX, "browsers"),
+            Role::Consumer if !browses && alike() >= CONSUMERS_MAX => (CONSUMERS_MAX, "consumers"),
+            _ if request.terminus.selector.is_some() && selector_bytes() >= SELECTOR_BYTES_MAX => {
+                (SELECTOR_BYTES_MAX, "bytes of selectors")
+            }
+            _ => return Ok(()),
+        };
+        let text =
+            format!("the connection has {max} {kind}; close some, or open another connection");
+        Err(Error::from_reason(ReasonCode::HANDLE_NOT_AVAILABLE, &text))
     }
 
     /// The call that opens what a link names. An anonymous producer needs none.
@@ -97,21 +138,17 @@ impl Bridge {
         &mut self,
         caller: &Caller,
         request: &mut AttachRequest,
+        may_create: bool,
     ) -> Result<Option<Call>, Error> {
-        if self.links.len() >= LINKS_MAX {
-            let text = format!(
-                "the connection has {LINKS_MAX} links; close some, or open another connection"
-            );
-            return Err(Error::from_reason(ReasonCode::HANDLE_NOT_AVAILABLE, &text));
-        }
+        self.check_room(request)?;
         if request.role == Role::Lookup {
             let name = names::subscription(&self.client_id, request);
             return Ok(Some(Call::FindSubscription(name)));
         }
         let terminus = &mut request.terminus;
         if terminus.is_dynamic && terminus.kind.is_some_and(NodeKind::is_topic) {
-            let unique = ids::random::<16>().map_err(|why| refused(caller, why))?;
-            terminus.address = Some(format!("{TEMPORARY_TOPICS}{}", hex::encode(unique)));
+            let address = caller.create_temporary_topic();
+            terminus.address = Some(address.map_err(|why| refused(caller, why))?);
         } else if terminus.is_dynamic {
             let model = object_name(&self.settings.temporary_model, "");
             let model = model.map_err(|why| refused(caller, why))?;
@@ -125,9 +162,6 @@ impl Bridge {
             let error = || Error::new("amqp:invalid-field", "the source has no address");
             return is_producer.then_some(None).ok_or_else(error);
         };
-        if !is_producer && !request.terminus.is_dynamic {
-            self.check_owner(caller, &address)?;
-        }
         Ok(Some(match self.object(caller, &address)? {
             Object::Topic(topic) if is_producer => Call::OpenTopic(topic, options(request)),
             Object::Topic(topic) => Call::AttachSubscription(self.subscription(topic, request)),
@@ -145,7 +179,7 @@ impl Bridge {
                     (false, true) => Authority::Browse,
                     (false, false) => Authority::Get,
                 };
-                if let Some(create) = self.creation(caller, &address, &name, wanted) {
+                if may_create && let Some(create) = self.creation(caller, &address, &name, wanted) {
                     self.calls.ask(create, Pending::Create(request.link));
                 }
                 Call::Open(open(name, "", request))
@@ -154,32 +188,10 @@ impl Bridge {
         }))
     }
 
-    /// Only the connection that created a temporary destination may read from it.
-    fn check_owner(&self, caller: &Caller, address: &Address) -> Result<(), Error> {
-        let created = |link: &Link| link.temporary.as_ref() == Some(&address.name);
-        if !self.is_temporary(caller, address) || self.links.values().any(|link| created(link)) {
-            return Ok(());
-        }
-        let text = format!(
-            "{}: this connection has no such temporary destination",
-            address.name
-        );
-        Err(Error::from_reason(ReasonCode::UNKNOWN_OBJECT_NAME, &text))
-    }
-
-    /// Clients other than JMS do not say so, and then the name tells.
-    fn is_temporary(&self, caller: &Caller, address: &Address) -> bool {
+    /// Whether a queue's address is a temporary one. Clients other than JMS do not say so, and then the name tells.
+    fn is_temporary(&self, address: &Address) -> bool {
         let prefix = self.settings.temporary_name.trim_end_matches('*');
-        match address.kind {
-            NodeKind::Queue => {
-                !prefix.is_empty()
-                    && address.name.starts_with(prefix)
-                    && !caller.is_defined(&names::queue(&address.name))
-            }
-            NodeKind::Topic => (address.name.strip_prefix(TEMPORARY_TOPICS))
-                .is_some_and(|rest| rest.len() == 32 && hex::decode(rest).is_ok()),
-            _ => true,
-        }
+        address.kind != NodeKind::Queue || (!prefix.is_empty() && address.name.starts_with(prefix))
     }
 
     /// The queue or topic at an address.
@@ -189,14 +201,6 @@ impl Bridge {
                 object: self.settings.topic_root.clone(),
                 string: address.name.clone(),
             }));
-        }
-        // Adapting this name would silently lead to another queue.
-        if address.name.contains('?') {
-            let text = format!(
-                "{}: destination options are not supported; remove them",
-                address.name
-            );
-            return Err(Error::from_reason(ReasonCode::UNKNOWN_OBJECT_NAME, &text));
         }
         let queue_manager = address.queue_manager.as_deref().unwrap_or_default();
         let name = object_name(names::queue(&address.name).as_str(), queue_manager);
@@ -212,11 +216,18 @@ impl Bridge {
         wanted: Authority,
     ) -> Option<Call> {
         let model = self.settings.automatic_model.as_ref()?;
+        // An adapted name hides the end of the real one from authority profiles.
+        let adapted = name.queue.as_str();
+        let is_cut = name.queue.is_cut()
+            && (address.name.contains(adapted)
+                || (caller.definitions().authorities.keys())
+                    .any(|profile| profile.covers(&address.name) && !profile.covers(adapted)));
         let is_reserved = |prefix| address.name.starts_with(prefix);
         // A late reply must not bring a temporary queue back.
-        let may_create = !self.is_temporary(caller, address)
+        let may_create = !self.is_temporary(address)
             && name.queue_manager.is_none()
             && !name.queue.is_poison_queue()
+            && !is_cut
             && !["SYSTEM.", "AMQ."].into_iter().any(is_reserved)
             && !caller.is_defined(&name.queue);
         may_create.then(|| Call::CreateQueue {
@@ -257,6 +268,8 @@ impl Bridge {
         let Part::Attaching(request) = std::mem::replace(&mut link.part, Part::Lookup) else {
             return;
         };
+        let request_ids = self.compatibility.request_ids();
+        let presenter = Presenter::new(&request.terminus, &answer, self.is_qpid_jms, request_ids);
         let mut terminus = request.terminus.clone();
         let mut destination = handles.first().copied().map(Object::Handle);
         match answer {
@@ -282,12 +295,12 @@ impl Bridge {
             }
             _ => {}
         }
-        link.temporary = terminus.address.clone().filter(|_| terminus.is_dynamic);
         link.part = match (request.role, handles.first().copied()) {
             (Role::Producer, _) => Part::Producer(destination),
             (_, Some(handle)) => Part::Consumer(Consumer::start(
                 &request,
                 handle,
+                presenter,
                 self.is_qpid_jms,
                 peer.caller,
                 &mut self.calls,

@@ -66,6 +66,24 @@ impl Decision {
     }
 }
 
+/// Deliveries that a consumer has accepted in a transaction.
+#[derive(Debug)]
+pub(super) struct Joining {
+    link: LinkId,
+    unit: UnitOfWorkId,
+    deliveries: Vec<Sequence>,
+}
+
+impl Joining {
+    pub(super) fn new(link: LinkId, unit: UnitOfWorkId, deliveries: &[Sequence]) -> Self {
+        Self {
+            link,
+            unit,
+            deliveries: deliveries.to_vec(),
+        }
+    }
+}
+
 /// The deliveries of a link that await an outcome.
 #[derive(Debug)]
 pub(super) struct Unsettled {
@@ -172,6 +190,30 @@ impl Unsettled {
 }
 
 impl Bridge {
+    /// Returns the deliveries that a transaction could not take, once it has ended. Before that they would be sent into it again.
+    pub(super) fn return_unjoined(&mut self) {
+        self.unjoined.retain(|joining| {
+            let Some(consumer) = self
+                .links
+                .get_mut(&joining.link)
+                .and_then(|it| it.consumer())
+            else {
+                return false;
+            };
+            if self.units.values().any(|unit| *unit == joining.unit) {
+                return true;
+            }
+            for delivery in &joining.deliveries {
+                let decision = Decision::Return {
+                    perhaps_shown: true,
+                };
+                self.calls
+                    .settle((joining.link, consumer.call()), *delivery, decision, None);
+            }
+            false
+        });
+    }
+
     pub(super) fn settled(
         &mut self,
         peer: &mut Peer<'_>,

@@ -13,11 +13,11 @@ use super::{Calls, Session};
 use crate::answers::{CallTag, Kind};
 use crate::application::{ConsumeCall, SettleCall, Wait};
 use crate::conversion::Reading;
-use crate::engine_thread::handle::{AnswerTo, Asking, stopping, unexpected};
+use crate::engine_thread::handle::{AnswerTo, Asking, unexpected};
 use crate::ids;
 
 /// Consumers of one session. Beyond: 9004.
-const CONSUMERS_MAX: usize = 256;
+const CONSUMERS_MAX: usize = 1024;
 
 /// Messages that are asked for at once.
 const MESSAGES_AT_ONCE_MAX: u32 = 256;
@@ -121,8 +121,6 @@ impl Session {
             asking: None,
             state: State::Running,
         };
-        let permit = self.permits.acquire().await;
-        permit.map_err(|_| stopping())?.forget();
         let mut calls = self.calls();
         let refusal = if calls.consumers.contains_key(&call_id) {
             Some(ReasonCode::OPTIONS_ERROR)
@@ -135,13 +133,14 @@ impl Session {
             if !handle_stays {
                 self.close_silently(&mut calls, call_id, handle);
             }
-            drop(calls);
-            self.permits.add_permits(1);
             return Err(reason.into());
         }
         calls.under_way = calls.under_way.saturating_add(1);
         if let Some(id) = unit {
-            let begin = if fetches {
+            let begin = if call.is_jms {
+                let is_transacted = call.tells_shown;
+                Request::Client(ClientRequest::BeginJmsPrefetch { id, is_transacted })
+            } else if fetches {
                 Request::Client(ClientRequest::BeginPrefetch { id })
             } else {
                 Request::Begin { id }
@@ -260,7 +259,7 @@ impl Session {
     }
 
     /// Asks something whose answer goes to nobody.
-    fn ask_silently(
+    pub(super) fn ask_silently(
         &self,
         calls: &mut Calls,
         call_id: u64,

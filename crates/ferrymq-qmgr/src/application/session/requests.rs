@@ -15,6 +15,7 @@ pub(super) struct Asked {
     pub(super) call_id: u64,
     pub(super) kind: Kind,
     pub(super) unit: Option<CallUnit>,
+    pub(super) lane: u16,
     pub(super) request: Request,
 }
 
@@ -103,6 +104,7 @@ impl Session {
             | Call::Unsubscribe(_)
             | Call::Credit { .. }
             | Call::Cancel(_)
+            | Call::Lane(_)
             | Call::Upload(..)
             | Call::Chunk(_) => return Err(unexpected()),
         };
@@ -113,6 +115,7 @@ impl Session {
             call_id,
             kind,
             unit,
+            lane: self.parked.lane(),
             request,
         })
     }

@@ -14,7 +14,7 @@ use tokio_util::sync::WaitForCancellationFutureOwned;
 use super::{Session, weight};
 use crate::answers::{Answered, CallTag, Kind};
 use crate::application::unit_ids::with_client_id;
-use crate::application::{Answer, Caller};
+use crate::application::{Answer, Caller, pauses_readers};
 use crate::engine_thread::handle::unexpected;
 
 /// `MQRC_CONNECTION_STOPPING`. Clients do not reconnect after it.
@@ -133,6 +133,12 @@ impl Session {
             }
             (Kind::Consume(_), reply) if is_nothing(&reply) && self.fetched_nothing(call_id) => {
                 return (Some(Answer::Deliveries(Vec::new())), false);
+            }
+            (Kind::Consume(_), Err(why))
+                if pauses_readers(why.reason, why.object.as_deref())
+                    && self.fetched_nothing(call_id) =>
+            {
+                return (Some(Answer::Paused(why.reason)), false);
             }
             (Kind::Consume(_), _) if !self.consumer_ended(call_id) => return (None, false),
             (Kind::Consume(_), reply) => Answer::Failed(caller.no_message(reply)),

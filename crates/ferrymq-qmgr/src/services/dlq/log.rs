@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use ferrymq_engine::{Failure, Reply, Request};
 use ferrymq_proto::admin_v1 as pb;
-use ferrymq_types::{AccountEntry, ReasonCode, Timestamp};
+use ferrymq_types::{AccountEntry, QueueName, ReasonCode, Timestamp};
 use tonic::Status;
 
 use super::operation_text;
@@ -115,7 +115,10 @@ fn is_found(search: &pb::SearchLogRequest, entry: &AccountEntry) -> bool {
 }
 
 fn is_wanted(wanted: &pb::ListAccountRequest, entry: &AccountEntry) -> bool {
-    let is_of = |queue: &str| entry.from.as_str() == queue || entry.to.as_deref() == Some(queue);
+    let is_of = |queue: &str| {
+        let mut names = entry.to.as_deref().into_iter().chain([entry.from.as_str()]);
+        names.any(|name| QueueName::are_same(name, queue))
+    };
     wanted
         .message_id
         .as_ref()

@@ -101,6 +101,7 @@ fn translate(call: session_call::Call, receive: ReceiveLimit) -> Result<Call, Fa
             input: input_use(call.input()).unwrap_or(InputUse::AsQueueDefined),
             settles: call.mode() == v1::ConsumeMode::Settle,
             tells_shown: call.tells_shown,
+            is_jms: false,
             credit: call.credit,
             get: get(
                 call.get.unwrap_or_default(),
@@ -192,6 +193,7 @@ pub(super) fn put(request: v1::PutRequest, handle: Option<HandleId>) -> Result<P
         parsed.descriptor.message_id = MessageId::NONE;
     }
     Ok(PutCall {
+        is_user_id_checked: false,
         expiry: parsed.descriptor.expires_at.map(|at| at.since(zero)),
         delay: Duration::from_millis(request.delivery_delay_ms),
         brief: false,

@@ -103,7 +103,7 @@ impl Subject<'_> {
         }
         self.properties(&d.properties)?;
         self.text("format", &d.format, 8)?;
-        self.text("reply_to_queue", &d.reply_to_queue, 48)?;
+        self.text("reply_to_queue", &QueueName::mq_form(&d.reply_to_queue), 48)?;
         self.text("reply_to_queue_manager", &d.reply_to_queue_manager, 48)?;
         if matches!(
             context,

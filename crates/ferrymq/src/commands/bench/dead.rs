@@ -272,6 +272,7 @@ impl Bench {
             persistent: true,
             nonpersistent: false,
             syncpoint: None,
+            keys: None,
             idle: Duration::from_secs(10),
             verify: false,
             csv: false,

@@ -33,6 +33,8 @@ pub(super) struct Load {
     run: Run,
     /// Messages that are to arrive; not known before all are put.
     expected: AtomicU64,
+    /// Messages that were given a key.
+    keyed: AtomicU64,
     ledger: Mutex<Ledger>,
     /// When a message arrived last, or the last one was put: nanoseconds since the run began.
     last_sign: AtomicU64,
@@ -122,6 +124,7 @@ impl Load {
             queue_manager,
             run,
             expected: AtomicU64::new(expected),
+            keyed: AtomicU64::new(0),
             ledger: Mutex::default(),
             last_sign: AtomicU64::new(0),
             finished: AtomicU64::new(0),
@@ -207,6 +210,16 @@ impl Load {
         queue_name(&self.args, index)
     }
 
+    /// Runs with different `--keys` share no key.
+    fn next_key(&self) -> Option<wire::Property> {
+        let keys = u64::from(self.args.keys?);
+        let number = self.keyed.fetch_add(1, Ordering::Relaxed) % keys;
+        Some(wire::Property {
+            name: "JMSXGroupID".to_owned(),
+            value: Some(wire::property::Value::String(format!("{number}/{keys}"))),
+        })
+    }
+
     fn put_of(&self, queue: &str, data: Bytes) -> wire::PutRequest {
         let persistence = if self.args.nonpersistent {
             wire::Persistence::NonPersistent
@@ -215,6 +228,7 @@ impl Load {
         };
         let descriptor = wire::MessageDescriptor {
             persistence: persistence.into(),
+            properties: self.next_key().into_iter().collect(),
             ..wire::MessageDescriptor::default()
         };
         wire::PutRequest {

@@ -72,6 +72,11 @@ pub(crate) async fn run(invocation: &mut Invocation, command: BenchCommand) -> R
                 .to_owned(),
         ));
     }
+    if args.keys.is_some() && matches!(workload, Workload::Get | Workload::RoundTrip) {
+        return Err(Failure::Usage(
+            "--keys applies only to bench put and bench putget".to_owned(),
+        ));
+    }
     queues::define_missing(invocation, &args, workload).await?;
     let report = measure(invocation, workload, &args)
         .await

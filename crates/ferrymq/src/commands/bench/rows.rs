@@ -362,6 +362,7 @@ impl<'a> Bench<'a> {
             persistent: true,
             nonpersistent: false,
             syncpoint: None,
+            keys: None,
             idle: self.args.idle,
             verify: true,
             csv: false,

@@ -12,7 +12,7 @@ use ferrymq_conversion::text_file::Syntax;
 use ferrymq_deadletter::{HandlerAction, HandlerTable, Subject, TABLE_LENGTH_MAX, Target, Wait};
 use ferrymq_message::Message;
 use ferrymq_types::{
-    ApplicationType, MessageDescriptor, MessageId, MessageType, Persistence, ReasonCode,
+    ApplicationType, MessageDescriptor, MessageId, MessageType, Persistence, QueueName, ReasonCode,
 };
 use serde::Serialize;
 use xxhash_rust::xxh3::xxh3_64;
@@ -184,7 +184,9 @@ impl Handler {
     /// What changes when messages come or go.
     async fn state(&self) -> Result<Vec<(u64, u64)>, Failure> {
         let groups = super::all_groups(&self.connected).await?;
-        let here = groups.iter().filter(|group| group.queue == self.queue);
+        let here = groups
+            .iter()
+            .filter(|group| QueueName::are_same(&group.queue, &self.queue));
         Ok(here.map(|group| (group.count, group.newest_ms)).collect())
     }
 

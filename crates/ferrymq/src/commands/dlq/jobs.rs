@@ -6,7 +6,7 @@ use ferrymq_client::admin_wire::{
     Job, JobControl, MoveExpiry, MoveMessagesRequest, PlanJobRequest, ToOrigin,
     move_messages_request::To,
 };
-use ferrymq_types::{ReasonCode, Timestamp};
+use ferrymq_types::{QueueName, ReasonCode, Timestamp};
 use serde::Serialize;
 
 use super::relocate::{explain_refusal, summary, would_be_moved};
@@ -254,7 +254,8 @@ async fn plan(invocation: &mut Invocation, args: &JobArgs) -> Result<(), Failure
 async fn only_cause(connected: &Connected, queue: &str, text: &str) -> Result<u64, Failure> {
     let groups = super::all_groups(connected).await?;
     let matching = groups.iter().filter(|group| {
-        group.queue == queue && group.cause.to_lowercase().contains(&text.to_lowercase())
+        QueueName::are_same(&group.queue, queue)
+            && group.cause.to_lowercase().contains(&text.to_lowercase())
     });
     let hashes: BTreeSet<u64> = matching.filter_map(|group| group.cause_hash).collect();
     hashes.first().copied().filter(|_| hashes.len() == 1).ok_or_else(|| Failure::Usage(format!(

@@ -216,9 +216,9 @@ async fn warn_of_bulk_retry(
     request: &MoveMessagesRequest,
 ) -> Result<(), Failure> {
     let jobs = client.dlq().jobs(&request.queue_manager).await?;
-    let last = jobs
-        .iter()
-        .rfind(|job| job.moved > 0 && (request.all_queues || job.queue == request.queue));
+    let last = jobs.iter().rfind(|job| {
+        job.moved > 0 && (request.all_queues || QueueName::are_same(&job.queue, &request.queue))
+    });
     if let Some(job) = last.filter(|job| job.reason == ReasonCode::TOO_MANY_DIED.get()) {
         invocation.output.remark(&format!("warning: job {} on {} ended with 9013 because {} of {} retried messages failed again; these may fail too", job.id, job.queue, job.died, job.moved));
     }

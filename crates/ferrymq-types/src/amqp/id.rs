@@ -5,8 +5,7 @@
 
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
-use super::encode::Field;
-use crate::wire::{Item, Scalar};
+use super::{Item, Scalar};
 
 const TYPED: &str = "ID:AMQP_";
 
@@ -14,7 +13,8 @@ const TYPED: &str = "ID:AMQP_";
 const NATIVE_LENGTH: usize = 24;
 
 #[derive(Debug)]
-pub(super) enum Id<'a> {
+#[non_exhaustive]
+pub enum Id<'a> {
     String(&'a str),
     Binary(Vec<u8>),
     Uuid([u8; 16]),
@@ -22,7 +22,7 @@ pub(super) enum Id<'a> {
 }
 
 impl<'a> Id<'a> {
-    pub(super) fn from_item(item: Item<'a>) -> Option<Self> {
+    pub fn from_item(item: Item<'a>) -> Option<Self> {
         let is_ulong = matches!(item.raw(), [0x44 | 0x53 | 0x80, ..]);
         match item.scalar() {
             Some(Scalar::String(text)) => Some(Self::String(text)),
@@ -33,9 +33,9 @@ impl<'a> Id<'a> {
         }
     }
 
-    pub(super) fn from_text(text: &'a str) -> Self {
+    pub fn from_text(text: &'a str) -> Self {
         let typed = || match text.strip_prefix(TYPED)?.split_once(':')? {
-            ("STRING", rest) => Some(Self::String(rest)),
+            ("STRING" | "NO_PREFIX", rest) => Some(Self::String(rest)),
             ("BINARY", rest) => hex::decode(rest).ok().map(Self::Binary),
             ("UUID", rest) => Some(Self::Uuid(
                 hex::decode(rest.replace('-', "")).ok()?.try_into().ok()?,
@@ -46,7 +46,7 @@ impl<'a> Id<'a> {
         typed().unwrap_or(Self::String(text))
     }
 
-    pub(super) fn to_text(&self) -> String {
+    pub fn to_text(&self) -> String {
         match self {
             Self::String(text) if text.starts_with(TYPED) => format!("{TYPED}STRING:{text}"),
             Self::String(text) => (*text).to_owned(),
@@ -56,17 +56,19 @@ impl<'a> Id<'a> {
         }
     }
 
-    pub(super) fn to_field(&self) -> Field<'_> {
-        Field::Scalar(match self {
+    pub fn to_scalar(&self) -> Scalar<'_> {
+        match self {
             Self::String(text) => Scalar::String(text),
             Self::Binary(bytes) => Scalar::Binary(bytes),
             Self::Uuid(bytes) => Scalar::Uuid(*bytes),
             Self::Ulong(n) => Scalar::Unsigned(*n),
-        })
+        }
     }
 
     /// Its bytes, padded with zeros, or their hash if they are too many. The hash is stored, so it must never change.
-    pub(super) fn to_native(&self) -> [u8; NATIVE_LENGTH] {
+    ///
+    /// `ID:` and 48 hexadecimal digits, as IBM MQ's JMS applications write an id, stand for those bytes.
+    pub fn to_native(&self) -> [u8; NATIVE_LENGTH] {
         let bytes: &[u8] = match self {
             Self::String(text) => text.as_bytes(),
             Self::Binary(bytes) => bytes,
@@ -74,6 +76,11 @@ impl<'a> Id<'a> {
             Self::Ulong(n) => &n.to_be_bytes(),
         };
         let mut id = [0; NATIVE_LENGTH];
+        if let (Self::String(_), Some(digits)) = (self, bytes.strip_prefix(b"ID:"))
+            && hex::decode_to_slice(digits, &mut id).is_ok()
+        {
+            return id;
+        }
         if let Some(start) = id.get_mut(..bytes.len()) {
             start.copy_from_slice(bytes);
         } else {
@@ -84,7 +91,7 @@ impl<'a> Id<'a> {
     }
 }
 
-pub(super) fn uuid_text(bytes: [u8; 16]) -> String {
+pub fn uuid_text(bytes: [u8; 16]) -> String {
     let mut text = hex::encode(bytes);
     for at in [20, 16, 12, 8] {
         text.insert(at, '-');

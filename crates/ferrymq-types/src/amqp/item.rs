@@ -7,7 +7,7 @@ const DESCRIBED: u8 = 0x00;
 
 /// One encoded value.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Item<'a> {
+pub struct Item<'a> {
     /// All its bytes. An element of an array has no constructor among them.
     raw: &'a [u8],
     code: u8,
@@ -18,7 +18,8 @@ pub(crate) struct Item<'a> {
 
 /// A value without parts.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub(crate) enum Scalar<'a> {
+#[non_exhaustive]
+pub enum Scalar<'a> {
     Null,
     Boolean(bool),
     /// Any of the unsigned types.
@@ -39,7 +40,7 @@ pub(crate) enum Scalar<'a> {
 
 /// The elements of a list, map or array that have not been read.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Elements<'a> {
+pub struct Elements<'a> {
     rest: &'a [u8],
     count: u32,
     /// The constructor that the elements of an array share.
@@ -48,12 +49,14 @@ pub(crate) struct Elements<'a> {
 
 impl<'a> Item<'a> {
     /// Takes the first value off `input`. Looks at nothing inside a list, map or array.
-    pub(crate) fn read(input: &mut &'a [u8]) -> Option<Self> {
+    #[inline]
+    pub fn read(input: &mut &'a [u8]) -> Option<Self> {
         let start = *input;
         let constructor = constructor(input)?;
         Self::read_after(start, constructor, input)
     }
 
+    #[inline]
     fn read_after(start: &'a [u8], constructor: (u8, bool), input: &mut &'a [u8]) -> Option<Self> {
         let (code, is_described) = constructor;
         let content = content(code, input)?;
@@ -65,38 +68,40 @@ impl<'a> Item<'a> {
         })
     }
 
-    pub(crate) const fn raw(self) -> &'a [u8] {
+    pub const fn raw(self) -> &'a [u8] {
         self.raw
     }
 
-    pub(crate) const fn content(self) -> &'a [u8] {
+    pub const fn content(self) -> &'a [u8] {
         self.content
     }
 
-    pub(crate) const fn is_list(self) -> bool {
+    pub const fn is_list(self) -> bool {
         matches!(self.code, 0x45 | 0xc0 | 0xd0)
     }
 
-    pub(crate) const fn is_map(self) -> bool {
+    pub const fn is_map(self) -> bool {
         matches!(self.code, 0xc1 | 0xd1)
     }
 
-    pub(crate) const fn is_array(self) -> bool {
+    pub const fn is_array(self) -> bool {
         matches!(self.code, 0xe0 | 0xf0)
     }
 
-    pub(crate) const fn has_elements(self) -> bool {
+    pub const fn has_elements(self) -> bool {
         self.is_list() || self.is_map() || self.is_array()
     }
 
     /// Its descriptor, and the value that is described.
-    pub(crate) fn described(self) -> Option<(Self, Self)> {
+    #[inline]
+    pub fn described(self) -> Option<(Self, Self)> {
         let mut rest = self.raw.get(1..).filter(|_| self.is_described)?;
         Some((Self::read(&mut rest)?, Self::read(&mut rest)?))
     }
 
     /// Its elements; those of a map are keys and values in turn.
-    pub(crate) fn elements(self) -> Option<Elements<'a>> {
+    #[inline]
+    pub fn elements(self) -> Option<Elements<'a>> {
         let mut rest = self.content;
         let count = match self.code {
             0x45 => 0,
@@ -118,13 +123,14 @@ impl<'a> Item<'a> {
     }
 
     /// The keys and values of a map.
-    pub(crate) fn entries(self) -> impl Iterator<Item = (Self, Self)> {
+    pub fn entries(self) -> impl Iterator<Item = (Self, Self)> {
         let mut elements = self.elements().unwrap_or_default();
         std::iter::from_fn(move || Some((elements.next()?, elements.next()?)))
     }
 
     /// `None` for a described value, a decimal, a value with elements, and invalid text.
-    pub(crate) fn scalar(self) -> Option<Scalar<'a>> {
+    #[inline]
+    pub fn scalar(self) -> Option<Scalar<'a>> {
         if self.is_described {
             return None;
         }
@@ -132,7 +138,7 @@ impl<'a> Item<'a> {
     }
 
     /// As [`Item::scalar`], but it disregards descriptors.
-    pub(crate) fn bare_scalar(self) -> Option<Scalar<'a>> {
+    pub fn bare_scalar(self) -> Option<Scalar<'a>> {
         let bytes = self.content;
         let unsigned = || bytes.iter().fold(0, |n, byte| n << 8 | u64::from(*byte));
         let small = || bytes.first().map(|byte| byte.cast_signed());
@@ -160,7 +166,8 @@ impl<'a> Item<'a> {
     }
 
     /// A string or a symbol.
-    pub(crate) fn text(self) -> Option<&'a str> {
+    #[inline]
+    pub fn text(self) -> Option<&'a str> {
         if let Scalar::String(text) | Scalar::Symbol(text) = self.scalar()? {
             Some(text)
         } else {
@@ -169,7 +176,8 @@ impl<'a> Item<'a> {
     }
 
     /// An integer of any type, or a timestamp, unless it is negative.
-    pub(crate) fn number(self) -> Option<u64> {
+    #[inline]
+    pub fn number(self) -> Option<u64> {
         match self.scalar() {
             Some(Scalar::Unsigned(n)) => Some(n),
             Some(Scalar::Byte(n)) => n.try_into().ok(),
@@ -183,7 +191,7 @@ impl<'a> Item<'a> {
 
 impl<'a> Elements<'a> {
     /// `input` as a list of one value.
-    pub(super) const fn one(input: &'a [u8]) -> Self {
+    pub const fn one(input: &'a [u8]) -> Self {
         Self {
             rest: input,
             count: 1,
@@ -192,16 +200,16 @@ impl<'a> Elements<'a> {
     }
 
     /// How many more the encoding announces.
-    pub(crate) const fn announced(&self) -> u32 {
+    pub const fn announced(&self) -> u32 {
         self.count
     }
 
-    pub(super) const fn rest(&self) -> &'a [u8] {
+    pub const fn rest(&self) -> &'a [u8] {
         self.rest
     }
 
     /// Whether they belong to an array and are described or have elements themselves.
-    pub(super) fn are_composite(&self) -> bool {
+    pub fn are_composite(&self) -> bool {
         self.shared
             .is_some_and(|(code, is_described)| is_described || code == 0x45 || code >= 0xc0)
     }
@@ -210,6 +218,7 @@ impl<'a> Elements<'a> {
 impl<'a> Iterator for Elements<'a> {
     type Item = Item<'a>;
 
+    #[inline]
     fn next(&mut self) -> Option<Item<'a>> {
         self.count = self.count.checked_sub(1)?;
         match self.shared {
@@ -220,6 +229,7 @@ impl<'a> Iterator for Elements<'a> {
 }
 
 /// Takes a constructor: the format code, and whether descriptors came before it. A descriptor is a ulong or a symbol (1.5).
+#[inline]
 fn constructor(input: &mut &[u8]) -> Option<(u8, bool)> {
     for descriptors in 0..=DESCRIPTORS_MAX {
         let code = *input.split_off_first()?;
@@ -235,6 +245,7 @@ fn constructor(input: &mut &[u8]) -> Option<(u8, bool)> {
 }
 
 /// Takes the bytes of a value with this format code, and their size if it has one.
+#[inline]
 fn content<'a>(code: u8, input: &mut &'a [u8]) -> Option<&'a [u8]> {
     let size = match code {
         0x40..=0x45 => 0,

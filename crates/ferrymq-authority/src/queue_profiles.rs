@@ -1,0 +1,112 @@
+//! The records that decide for a queue whose name has an adapted form. See `docs/adr/0023-queue-names.md`.
+
+use ferrymq_objects::QueueManager;
+use ferrymq_types::{Glob, QueueName};
+
+use crate::rights::{Grant, most_specific, specificity};
+
+/// The names of one queue.
+pub(crate) struct QueueForms {
+    /// The application's name if it is known.
+    name: QueueName,
+    former: Vec<QueueName>,
+}
+
+impl QueueForms {
+    /// `None` for a name that has no other form.
+    pub(crate) fn of(objects: &QueueManager, text: &str) -> Option<Self> {
+        let given = QueueName::new(text).ok()?;
+        let given = objects.current_name(&given).unwrap_or(given);
+        if !given.has_two_forms() && given.stem().is_none() {
+            return None;
+        }
+        // The definitions lack dynamic queues, but a profile may have the name.
+        let profiles = objects.authorities.keys();
+        let named = profiles
+            .filter_map(|profile| QueueName::new(profile.as_str()).ok())
+            .find(|name| name.has_two_forms() && *name == given);
+        let name = objects.full_name(&named.unwrap_or(given)).clone();
+        let former = objects.former_names(&name);
+        Some(Self { name, former })
+    }
+
+    /// Those of one user's or group's records that decide. An authority must be in all of them.
+    pub(crate) fn deciding<'a>(&self, records: &[Grant<'a>]) -> Vec<Grant<'a>> {
+        match self.name.stem() {
+            Some(stem) => for_unknown_name(records, self.name.as_str(), stem),
+            None => self.for_known_name(records),
+        }
+    }
+
+    fn for_known_name<'a>(&self, records: &[Grant<'a>]) -> Vec<Grant<'a>> {
+        let name = self.name.as_str();
+        let own = best(records, name);
+        let is_own_exact = own.is_some_and(|own| !is_generic(&own));
+        let (mut deciding, mut is_replaced) = (Vec::new(), false);
+        let former = self.former.iter().map(QueueName::as_str);
+        for form in former.chain([self.name.mq_name()]) {
+            let Some(other) = best(records, form) else {
+                continue;
+            };
+            if other.profile.covers(name) || (is_own_exact && is_generic(&other)) {
+                continue;
+            }
+            is_replaced |= if is_generic(&other) {
+                // It has beaten that profile for this form, as in release 0.2.0.
+                own.is_none_or(|own| own.profile.covers(form))
+            } else {
+                !is_own_exact
+            };
+            deciding.push(other);
+        }
+        deciding.extend(own.filter(|_| !is_replaced));
+        deciding.dedup();
+        deciding
+    }
+}
+
+/// The record for the adapted name, and every record that could be the one for the application's name.
+fn for_unknown_name<'a>(records: &[Grant<'a>], name: &str, stem: &str) -> Vec<Grant<'a>> {
+    let found = match best(records, name) {
+        Some(found) if is_generic(&found) => found,
+        exact_or_none => return Vec::from_iter(exact_or_none),
+    };
+    let is_cut = stem.len() == QueueName::STEM_LENGTH_MAX;
+    let generic = || records.iter().copied().filter(is_generic);
+    let certain = most_specific(generic().filter(|Grant { profile, .. }| {
+        (profile.as_str().starts_with(stem) && profile.covers(name))
+            || (profile.covers(stem) && (!is_cut || profile.as_str().ends_with("**")))
+    }));
+    let possible = generic().filter(|record| {
+        let pattern = record.profile.as_str().replace(['-', ':'], "_");
+        // The end of the pattern may match the part of the name that was cut off. But `**.BACKOUT` must not close every such name.
+        let shortest = if is_cut && !pattern.starts_with("**") {
+            1
+        } else {
+            pattern.len()
+        };
+        let mut starts = (shortest..=pattern.len()).filter_map(|end| pattern.get(..end));
+        let is_hidden = |certain: Grant<'_>| {
+            let certain = certain.profile.as_str();
+            // An underscore in the stem may have been a hyphen, which that profile does not match.
+            specificity(&pattern, certain).is_lt() && !certain.contains('_')
+        };
+        !record.profile.covers(name)
+            && !certain.is_some_and(is_hidden)
+            && starts.any(|start| Glob::Qualifiers.matches(start, stem))
+    });
+    possible.chain([found]).collect()
+}
+
+fn best<'a>(records: &[Grant<'a>], name: &str) -> Option<Grant<'a>> {
+    most_specific(
+        records
+            .iter()
+            .copied()
+            .filter(|record| record.profile.covers(name)),
+    )
+}
+
+fn is_generic(record: &Grant<'_>) -> bool {
+    record.profile.as_str().contains(['*', '?'])
+}

@@ -1,0 +1,98 @@
+//! The locked messages of one key, and their holder.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ferrymq_types::{Sequence, UnitOfWorkId};
+
+/// When a holder may get a further message of a key that it holds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Style {
+    /// At once: the application asks for each message, and they commit or back out together.
+    Pulls,
+    /// Never: the message would stay in the client's buffer if the one before it failed.
+    Prefetches,
+    /// Once the earlier ones have joined a transaction. Its client returns the buffer at a rollback.
+    JmsTransacted,
+    /// Once it is seen to acknowledge in batches.
+    JmsAcknowledged,
+}
+
+/// The unit of work of a get.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Holder {
+    pub(crate) unit: UnitOfWorkId,
+    pub(crate) style: Style,
+    /// It asks for particular messages, and may not want the next of their key.
+    pub(crate) is_by_id: bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Claim {
+    /// `None` if it gets no further message, or locked these before the queue had its `ORDERKEY`.
+    holder: Option<Holder>,
+    /// With their delivery numbers, for [`Style::JmsAcknowledged`].
+    locked: BTreeMap<Sequence, Option<u64>>,
+    /// Messages that were backed out while others stayed locked.
+    returned: BTreeSet<Sequence>,
+    /// The latest delivery, until it is settled or joins a transaction.
+    prefetched: Option<Sequence>,
+}
+
+impl Claim {
+    pub(super) fn is_empty(&self) -> bool {
+        self.locked.is_empty()
+    }
+
+    pub(super) fn has(&self, sequence: Sequence) -> bool {
+        self.locked.contains_key(&sequence)
+    }
+
+    pub(super) const fn has_prefetched(&self) -> bool {
+        self.prefetched.is_some()
+    }
+
+    pub(super) fn lock(&mut self, sequence: Sequence) {
+        self.locked.entry(sequence).or_default();
+        self.returned.remove(&sequence);
+    }
+
+    pub(super) fn assign(&mut self, sequence: Sequence, holder: Holder, delivery: Option<u64>) {
+        self.holder = Some(holder);
+        self.locked.insert(sequence, delivery);
+        self.prefetched = Some(sequence);
+    }
+
+    /// Returns the holder and the delivery number of the message, if it was locked with one.
+    pub(super) fn unlock(
+        &mut self,
+        sequence: Sequence,
+        returns: bool,
+    ) -> Option<(UnitOfWorkId, u64)> {
+        if !returns {
+            self.returned.remove(&sequence);
+        }
+        let delivery = self.locked.remove(&sequence)?;
+        self.prefetched.take_if(|last| *last == sequence);
+        if returns {
+            self.returned.insert(sequence);
+        }
+        Some((self.holder?.unit, delivery?))
+    }
+
+    /// Returns whether the message overtakes one that was backed out.
+    pub(super) fn joined(&mut self, sequence: Sequence) -> bool {
+        self.prefetched.take_if(|last| *last == sequence);
+        self.overtakes(sequence)
+    }
+
+    fn overtakes(&self, sequence: Sequence) -> bool {
+        self.returned.first().is_some_and(|first| *first < sequence)
+    }
+
+    /// The unit of work that may get the next message of the key while this claim lasts.
+    pub(super) fn next_receiver(&self) -> Option<UnitOfWorkId> {
+        let holder = self.holder?;
+        let (last, _) = self.locked.last_key_value()?;
+        (!self.overtakes(*last)).then_some(holder.unit)
+    }
+}

@@ -1,0 +1,28 @@
+//! The adapted form of a long name does not get past authority profiles.
+
+use ferrymq_engine::OpenOptions;
+use ferrymq_types::QueueName;
+
+use super::rig::{Rig, name};
+use crate::application::{Call, OpenCall};
+
+#[tokio::test]
+async fn a_dynamic_queue_cannot_be_created_under_the_adapted_form_of_a_long_name() {
+    let rig = Rig::start().await;
+    let mut session = rig.session("BOB", false).await;
+    let long = QueueName::new("orders.notification-email-requests.BACKOUT").unwrap();
+    for (form, reason) in [(long.mq_name(), 2011), (long.as_str(), 0)] {
+        let create = Call::Open(OpenCall {
+            name: name("SYSTEM.DEFAULT.MODEL.QUEUE"),
+            options: OpenOptions {
+                inquire: true,
+                ..OpenOptions::default()
+            },
+            dynamic_name: form.to_owned(),
+            selector: String::new(),
+        });
+        assert_eq!(session.call(create).await, reason);
+    }
+    drop(session);
+    rig.stop().await;
+}
