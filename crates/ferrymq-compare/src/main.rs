@@ -7,6 +7,7 @@
 #![allow(clippy::print_stdout, reason = "the tables are the answer")]
 
 mod clients;
+mod jms;
 mod load;
 mod measure;
 mod plan;
@@ -22,7 +23,7 @@ use std::time::{Duration, Instant};
 
 use clap::{CommandFactory as _, Parser};
 
-use plan::Options;
+use plan::{Options, Part};
 use results::Results;
 use servers::Site;
 
@@ -73,6 +74,9 @@ fn compare(arguments: &Arguments) -> Result<()> {
     let parts = options.parts();
     let names = parts.iter().flat_map(|part| options.servers(*part));
     site.install(&names.collect())?;
+    if parts.contains(&Part::Jms) {
+        site.install_jms_client()?;
+    }
 
     let mut results = Results::default();
     for part in parts {

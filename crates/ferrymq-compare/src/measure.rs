@@ -5,11 +5,11 @@ use std::time::{Duration, Instant};
 
 use crate::clients::{Broker as _, Queue};
 use crate::load::{self, Limit, Load, MESSAGE_BYTES, Measurement};
-use crate::plan::{Name, Options, Part, Workload};
+use crate::plan::{Clients, Name, Options, Part, Workload};
 use crate::results::{Cell, Figure, Figures, Results};
 use crate::servers::{Node, Server, Site};
 use crate::system::{Usage, float, retry, wait_until_quiet};
-use crate::{PATIENCE, Result};
+use crate::{PATIENCE, Result, jms};
 
 const MIB: f64 = 1024.0 * 1024.0;
 
@@ -29,6 +29,7 @@ pub(crate) fn part(site: &Site, options: &Options, part: Part, results: &mut Res
     let depths = match part {
         Part::Deep => options.depths.clone(),
         Part::Purge => vec![options.purged],
+        Part::Jms => return jms::rates(site, options, results),
         Part::Single | Part::Replicas | Part::Channel => {
             return rates(site, options, part, results);
         }
@@ -55,9 +56,15 @@ pub(crate) fn part(site: &Site, options: &Options, part: Part, results: &mut Res
 }
 
 fn rates(site: &Site, options: &Options, part: Part, results: &mut Results) {
-    let mut workloads = options.workloads(part);
+    let with_load = |workload: &'static Workload| match workload.clients {
+        Clients::Native(load) => Some((workload, load)),
+        Clients::Jms(_) => None,
+    };
+    let mut workloads: Vec<_> = (options.workloads(part).into_iter())
+        .filter_map(with_load)
+        .collect();
     // A store cleans up after a backlog, so the loads that leave the largest come last.
-    workloads.sort_by_key(|workload| workload.load.backlog_step());
+    workloads.sort_by_key(|(_, load)| load.backlog_step());
     // FerryMQ comes last: its journal would shrink again while the others warm up, and its delayed clean-up would slow their turns.
     let mut names = options.servers(part);
     names.reverse();
@@ -80,9 +87,13 @@ fn rates(site: &Site, options: &Options, part: Part, results: &mut Results) {
     }
     for (index, workload) in workloads.iter().enumerate() {
         // An idle JVM would still take some CPU from the others.
-        servers.retain(|server| workloads[index..].iter().any(|w| w.includes(server.name)));
+        servers.retain(|server| {
+            workloads[index..]
+                .iter()
+                .any(|(w, _)| w.includes(server.name))
+        });
         for _ in 0..options.runs {
-            round(&mut servers, part, workload, options.length, results);
+            round(&mut servers, part, *workload, options.length, results);
         }
     }
 }
@@ -94,7 +105,7 @@ fn warm_up(server: &mut Server, length: Duration) -> Result<()> {
             (Load::LARGE, 12, 10_000),
             (Load::put_with_get(1, 64), 1, MESSAGES_MAX),
         ],
-        Name::ActiveMq => &[
+        Name::ActiveMq | Name::Artemis => &[
             (Load::RequestReply { clients: 16 }, 12, MESSAGES_MAX),
             (Load::RequestReply { clients: 1 }, 3, MESSAGES_MAX),
         ],
@@ -116,7 +127,7 @@ fn turn(server: &mut Server, load: Load, limit: Limit) -> Result<(Measurement, V
 }
 
 /// Keeps a server's background work out of the next turn, within reason.
-fn settle(processes: &[u32]) -> Result<()> {
+pub(crate) fn settle(processes: &[u32]) -> Result<()> {
     wait_until_quiet(
         processes,
         Duration::from_millis(100),
@@ -129,11 +140,11 @@ fn settle(processes: &[u32]) -> Result<()> {
 fn round(
     servers: &mut [Server],
     part: Part,
-    workload: &Workload,
+    (workload, load): (&Workload, Load),
     length: Duration,
     results: &mut Results,
 ) {
-    let step = workload.load.backlog_step();
+    let step = load.backlog_step();
     let mut backlogs = Vec::new();
     for server in servers {
         let cell = Cell::new(part, workload.key, server.name);
@@ -147,7 +158,7 @@ fn round(
             time: if is_long { length * 2 } else { length },
             messages: MESSAGES_MAX,
         };
-        let outcome = turn(server, workload.load, limit).and_then(|(measured, queues)| {
+        let outcome = turn(server, load, limit).and_then(|(measured, queues)| {
             if !leaves_backlog {
                 server.broker.delete(&queues)?;
             }

@@ -8,6 +8,7 @@ use clap::builder::PossibleValuesParser;
 use clap::{Args, ValueEnum, value_parser};
 use serde::Serialize;
 
+use crate::jms::JmsLoad;
 use crate::load::Load;
 
 /// A section of `docs/performance.md`.
@@ -19,6 +20,7 @@ pub(crate) enum Part {
     Channel,
     Deep,
     Purge,
+    Jms,
 }
 
 impl Part {
@@ -29,6 +31,7 @@ impl Part {
             Self::Channel => "Between two nodes",
             Self::Deep => "Deep queues",
             Self::Purge => "After a purge",
+            Self::Jms => "JMS",
         }
     }
 
@@ -38,6 +41,7 @@ impl Part {
             Self::Single => SINGLE,
             Self::Replicas => REPLICAS,
             Self::Channel => CHANNEL,
+            Self::Jms => JMS,
             Self::Deep | Self::Purge => &[],
         };
         workloads.iter()
@@ -51,6 +55,7 @@ impl Part {
 pub(crate) enum Name {
     FerryMq,
     Baseline,
+    Artemis,
     RabbitMq,
     Redis,
     ActiveMq,
@@ -63,6 +68,7 @@ impl Name {
         match self {
             Self::FerryMq => "FerryMQ",
             Self::Baseline => "Baseline",
+            Self::Artemis => "Artemis",
             Self::RabbitMq => "RabbitMQ",
             Self::Redis => "Redis",
             Self::ActiveMq => "ActiveMQ",
@@ -76,13 +82,20 @@ impl Name {
     }
 }
 
+/// The clients of a workload, and what they do.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Clients {
+    Native(Load),
+    Jms(JmsLoad),
+}
+
 /// A row of a table.
 #[derive(Debug)]
 pub(crate) struct Workload {
     /// Its name in `--workloads` and in the JSON results.
     pub(crate) key: &'static str,
     pub(crate) title: &'static str,
-    pub(crate) load: Load,
+    pub(crate) clients: Clients,
     /// The servers that run it besides FerryMQ and the baseline.
     pub(crate) others: &'static [Name],
 }
@@ -104,49 +117,49 @@ const SINGLE: &[Workload] = &[
     Workload {
         key: "put-1024",
         title: "Put, window 1024",
-        load: Load::put(1, 1024),
+        clients: Clients::Native(Load::put(1, 1024)),
         others: SINGLE_NODES,
     },
     Workload {
         key: "producers-8",
         title: "8 producers, one queue",
-        load: Load::put(8, 64),
+        clients: Clients::Native(Load::put(8, 64)),
         others: SINGLE_NODES,
     },
     Workload {
         key: "pairs-8",
         title: "8 producers, 8 consumers, 8 queues",
-        load: Load::put_with_get(8, 64),
+        clients: Clients::Native(Load::put_with_get(8, 64)),
         others: SINGLE_NODES,
     },
     Workload {
         key: "commit-100",
         title: "100 puts per commit",
-        load: Load::Commit { puts: 100 },
+        clients: Clients::Native(Load::Commit { puts: 100 }),
         others: SINGLE_NODES,
     },
     Workload {
         key: "request-1",
         title: "Request/reply, 1 client",
-        load: Load::RequestReply { clients: 1 },
+        clients: Clients::Native(Load::RequestReply { clients: 1 }),
         others: WITH_ACTIVEMQ,
     },
     Workload {
         key: "request-16",
         title: "Request/reply, 16 clients",
-        load: Load::RequestReply { clients: 16 },
+        clients: Clients::Native(Load::RequestReply { clients: 16 }),
         others: WITH_ACTIVEMQ,
     },
     Workload {
         key: PUT_WITH_GET,
         title: "Put with get",
-        load: Load::put_with_get(1, 64),
+        clients: Clients::Native(Load::put_with_get(1, 64)),
         others: &[Name::Floor],
     },
     Workload {
         key: "put-get-64k",
         title: "Put with get, 64 KiB",
-        load: Load::LARGE,
+        clients: Clients::Native(Load::LARGE),
         others: &[Name::Floor],
     },
 ];
@@ -155,25 +168,25 @@ const REPLICAS: &[Workload] = &[
     Workload {
         key: "put-1",
         title: "One put at a time",
-        load: Load::put(1, 1),
+        clients: Clients::Native(Load::put(1, 1)),
         others: CLUSTERS,
     },
     Workload {
         key: "put-64",
         title: "Put, window 64",
-        load: Load::put(1, 64),
+        clients: Clients::Native(Load::put(1, 64)),
         others: CLUSTERS,
     },
     Workload {
         key: "put-1024",
         title: "Put, window 1024",
-        load: Load::put(1, 1024),
+        clients: Clients::Native(Load::put(1, 1024)),
         others: CLUSTERS,
     },
     Workload {
         key: PUT_WITH_GET,
         title: "Put with get",
-        load: Load::put_with_get(1, 64),
+        clients: Clients::Native(Load::put_with_get(1, 64)),
         others: CLUSTERS,
     },
 ];
@@ -182,14 +195,66 @@ const CHANNEL: &[Workload] = &[
     Workload {
         key: PUT_WITH_GET,
         title: "Put with get, window 64",
-        load: Load::put_with_get(1, 64),
+        clients: Clients::Native(Load::put_with_get(1, 64)),
         others: &[Name::RabbitMq],
     },
     Workload {
         key: "put-get-1024",
         title: "Put with get, window 1024",
-        load: Load::put_with_get(1, 1024),
+        clients: Clients::Native(Load::put_with_get(1, 1024)),
         others: &[Name::RabbitMq],
+    },
+];
+
+/// RabbitMQ has no transactions over AMQP 1.0.
+const JMS: &[Workload] = &[
+    Workload {
+        key: "send-1",
+        title: "Confirmed send, 1 producer",
+        clients: Clients::Jms(JmsLoad::Send { producers: 1 }),
+        others: &[Name::Artemis, Name::RabbitMq],
+    },
+    Workload {
+        key: "send-16",
+        title: "Confirmed send, 16 producers",
+        clients: Clients::Jms(JmsLoad::Send { producers: 16 }),
+        others: &[Name::Artemis, Name::RabbitMq],
+    },
+    Workload {
+        key: "send-receive-1",
+        title: "Send with receive, 1 and 1",
+        clients: Clients::Jms(JmsLoad::Pairs {
+            pairs: 1,
+            per_commit: 0,
+        }),
+        others: &[Name::Artemis, Name::RabbitMq],
+    },
+    Workload {
+        key: "send-receive-8",
+        title: "Send with receive, 8 and 8",
+        clients: Clients::Jms(JmsLoad::Pairs {
+            pairs: 8,
+            per_commit: 0,
+        }),
+        others: &[Name::Artemis, Name::RabbitMq],
+    },
+    Workload {
+        key: "transactions-1",
+        title: "Transactions of 1, 4 and 4",
+        clients: Clients::Jms(JmsLoad::Pairs {
+            pairs: 4,
+            per_commit: 1,
+        }),
+        others: &[Name::Artemis],
+    },
+    Workload {
+        key: "transactions-100",
+        title: "Transactions of 100, 1 and 1",
+        clients: Clients::Jms(JmsLoad::Pairs {
+            pairs: 1,
+            per_commit: 100,
+        }),
+        others: &[Name::Artemis],
     },
 ];
 
@@ -246,7 +311,7 @@ fn depth(text: &str) -> Result<usize, &'static str> {
 }
 
 fn workload_keys() -> PossibleValuesParser {
-    let all = SINGLE.iter().chain(REPLICAS).chain(CHANNEL);
+    let all = SINGLE.iter().chain(REPLICAS).chain(CHANNEL).chain(JMS);
     PossibleValuesParser::new(all.map(|workload| workload.key).collect::<BTreeSet<_>>())
 }
 
@@ -322,6 +387,7 @@ mod tests {
     fn filters_leave_only_the_parts_and_servers_that_have_work() {
         assert_eq!(options("").parts(), Part::value_variants());
         assert_eq!(options("--brokers nats").parts(), [Part::Replicas]);
+        assert_eq!(options("--brokers artemis").parts(), [Part::Jms]);
         let commit = options("--workloads commit-100 --baseline old");
         assert_eq!(commit.parts(), [Part::Single]);
         let names = commit.servers(Part::Single);

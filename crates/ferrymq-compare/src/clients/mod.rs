@@ -41,6 +41,11 @@ impl Queue {
         (0..count).map(new).collect()
     }
 
+    pub(crate) fn numbered(prefix: &str, count: usize) -> Vec<Self> {
+        let names = (0..count).map(|number| format!("{prefix}{number}"));
+        names.map(|name| Self { name }).collect()
+    }
+
     /// The queue at both ends of a [`Link`].
     pub(crate) fn link() -> Self {
         Self {

@@ -13,6 +13,7 @@ use super::site::{Group, free_port, wait_for_listener};
 use super::{Site, Started};
 use crate::Result;
 use crate::clients::{Broker as _, FerryMq, Link, Queue, Replicated};
+use crate::load::{Limit, Load};
 use crate::plan::Name;
 use crate::system::retry;
 
@@ -28,11 +29,16 @@ pub(crate) struct Node {
 
 impl Node {
     pub(crate) fn start(site: &Site, name: Name, qmgr: &str) -> Result<Self> {
+        Self::with_listeners(site, name, qmgr, "")
+    }
+
+    /// `listeners` has further lines of `[listen]`.
+    fn with_listeners(site: &Site, name: Name, qmgr: &str, listeners: &str) -> Result<Self> {
         let (launcher, group, port) = (site.ferrymq(name)?, site.group(), free_port()?);
         let config = format!(
             "[cluster]\nname = \"{qmgr}\"\n\
              [node]\nname = \"n1\"\nid = 1\ndata_dir = \"data\"\nqmgrs = [\"{qmgr}\"]\n\
-             [listen]\nmq = \"127.0.0.1:{port}\"\n"
+             [listen]\nmq = \"127.0.0.1:{port}\"\n{listeners}"
         );
         launcher.write("ferrymq.toml", &config)?;
         Ok(Self {
@@ -77,6 +83,26 @@ impl Node {
 pub(super) fn single(site: &Site, name: Name) -> Result<Started> {
     let node = Node::start(site, name, "QM1")?;
     Ok((Box::new(node.client()), vec![node.process]))
+}
+
+/// One node with these queues, and its AMQP port.
+pub(super) fn amqp(site: &Site, name: Name, queues: &[Queue]) -> Result<(u16, Vec<Process>)> {
+    let port = free_port()?;
+    let listener = format!("amqp = \"127.0.0.1:{port}\"\n");
+    let node = Node::with_listeners(site, name, "QM1", &listener)?;
+    wait_for_listener(&node.launcher, &node.process, port)?;
+    let mut client = node.client();
+    client.create(queues)?;
+    // Grows the journal to its full size. JMS clients would take minutes for that.
+    let large = Load::LARGE.create_queues(&mut client)?;
+    let (time, messages) = (PATIENCE, 10_000);
+    Load::LARGE.run(
+        &client,
+        &[node.process.id()],
+        &large,
+        Limit { time, messages },
+    )?;
+    Ok((port, vec![node.process]))
 }
 
 pub(super) fn channel(site: &Site, name: Name) -> Result<Started> {

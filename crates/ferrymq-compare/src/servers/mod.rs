@@ -2,6 +2,7 @@
 
 mod ferrymq;
 mod install;
+mod jms;
 mod others;
 mod rabbitmq;
 mod site;
@@ -13,6 +14,7 @@ use crate::clients::Broker;
 use crate::plan::{Name, Part};
 
 pub(crate) use ferrymq::Node;
+pub(crate) use jms::JmsServer;
 pub(crate) use site::Site;
 
 /// A client, and the processes that it talks to.
@@ -38,6 +40,7 @@ impl Server {
             (Name::ActiveMq, _) => others::activemq(site),
             (Name::Nats, _) => others::nats(site),
             (Name::Floor, _) => others::floor(site),
+            (Name::Artemis, _) => Err("it has only JMS workloads".into()),
         }?;
         Ok(Self {
             name,

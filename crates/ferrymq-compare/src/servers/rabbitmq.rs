@@ -98,6 +98,15 @@ pub(super) fn single(site: &Site) -> Result<Started> {
     Ok((Box::new(client), nodes.processes))
 }
 
+/// One node with these queues, and its AMQP port.
+pub(super) fn amqp(site: &Site, queues: &[Queue]) -> Result<(u16, Vec<Process>)> {
+    let mut nodes = Nodes::new(site)?;
+    let mut client = nodes.add("", None)?;
+    nodes.wait()?;
+    client.create(queues)?;
+    Ok((client.port, nodes.processes))
+}
+
 pub(super) fn replicas(site: &Site) -> Result<Started> {
     let mut members = "cluster_formation.peer_discovery_backend = classic_config\n".to_owned();
     for number in 1..=3 {

@@ -1,0 +1,143 @@
+//! The part `jms`: one JVM with the stock Qpid JMS client loads each broker in turn.
+
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::process::{ChildStdin, ChildStdout};
+use std::time::Duration;
+
+use ferrymq_launcher::Process;
+
+use crate::Result;
+use crate::measure::settle;
+use crate::plan::{Clients, Name, Options, Part, Workload};
+use crate::results::{Cell, Figure, Figures, Results};
+use crate::servers::{JmsServer, Site};
+use crate::system::{Usage, machine_cpu_seconds};
+
+/// The length of a warm-up, in runs. A JVM needs far longer than the other servers to compile its code.
+const WARM_UP: u32 = 18;
+const JVM_WARM_UP: u32 = 90;
+
+/// The warm-up passes through the workloads this often, because a JVM compiles again when the workload changes.
+const WARM_UP_ROUNDS: u32 = 3;
+
+/// What the JMS clients do. Each has its own connection, and waits for each send or commit.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum JmsLoad {
+    /// Producers fill one queue.
+    Send { producers: usize },
+    /// Pairs of a producer and a consumer, each on its own queue. With 0 messages per commit, they use no transactions.
+    Pairs { pairs: usize, per_commit: usize },
+}
+
+/// The running `Benchmark.java`, which describes the lines that it reads and writes.
+struct Program {
+    process: Process,
+    input: ChildStdin,
+    output: BufReader<ChildStdout>,
+}
+
+impl Program {
+    fn start(site: &Site) -> Result<Self> {
+        let (process, input, output) = Process::piped(&mut site.jms_program()?)?;
+        Ok(Self {
+            process,
+            input,
+            output,
+        })
+    }
+
+    fn ask(&mut self, line: &str) -> Result<String> {
+        writeln!(self.input, "{line}")?;
+        let mut answer = String::new();
+        if self.output.read_line(&mut answer)? == 0 {
+            return Err("the JMS program exited".into());
+        }
+        match answer.trim().strip_prefix("failed: ") {
+            Some(cause) => Err(cause.into()),
+            None => Ok(answer),
+        }
+    }
+
+    fn turn(&mut self, server: &JmsServer, load: JmsLoad, time: Duration) -> Result<Figures> {
+        let clients = match load {
+            JmsLoad::Send { producers } => format!("{producers} false 0"),
+            JmsLoad::Pairs { pairs, per_commit } => format!("{pairs} true {per_commit}"),
+        };
+        let (processes, own) = (server.processes(), self.process.id());
+        let cpu_seconds = || -> Result<[f64; 3]> {
+            let broker = Usage::of(&processes)?.cpu_seconds;
+            let client = ferrymq_launcher::cpu_seconds(own);
+            Ok([broker, client, machine_cpu_seconds()?])
+        };
+        let (target, milliseconds) = (server.url_and_queue_prefix(), time.as_millis());
+        self.ask(&format!("{target} {clients} {milliseconds}"))?;
+        // Their errors wait until the program has ended its run.
+        let before = cpu_seconds();
+        let answer = self.ask("")?;
+        let after = cpu_seconds();
+        self.ask("")?;
+        let (before, after) = (before?, after?);
+        settle(&[&processes[..], &[own]].concat())?;
+
+        let (messages, seconds) = answer.trim().split_once(' ').unwrap_or_default();
+        let (messages, seconds) = (messages.parse::<f64>()?, seconds.parse::<f64>()?);
+        let [broker, client, machine] = [0, 1, 2].map(|index| after[index] - before[index]);
+        let others = (machine - broker - client).max(0.0);
+        Ok(Figures::from([
+            (Figure::Rate, messages / seconds),
+            (Figure::ServerUs, broker * 1e6 / messages),
+            (Figure::ClientUs, client * 1e6 / messages),
+            (Figure::OtherCores, others / seconds),
+        ]))
+    }
+
+    fn warm_up(&mut self, server: &JmsServer, options: &Options) -> Result<()> {
+        let mut loads = loads(options);
+        loads.retain(|(workload, _)| workload.includes(server.name));
+        let runs = if server.name == Name::Artemis {
+            JVM_WARM_UP
+        } else {
+            WARM_UP
+        };
+        let time = options.length * runs / WARM_UP_ROUNDS / u32::try_from(loads.len())?;
+        for (_, load) in (0..WARM_UP_ROUNDS).flat_map(|_| &loads) {
+            self.turn(server, *load, time)?;
+        }
+        Ok(())
+    }
+}
+
+fn loads(options: &Options) -> Vec<(&'static Workload, JmsLoad)> {
+    let with_load = |workload: &'static Workload| match workload.clients {
+        Clients::Jms(load) => Some((workload, load)),
+        Clients::Native(_) => None,
+    };
+    let workloads = options.workloads(Part::Jms);
+    workloads.into_iter().filter_map(with_load).collect()
+}
+
+pub(crate) fn rates(site: &Site, options: &Options, results: &mut Results) {
+    println!("{}: starting and warming up", Part::Jms.title());
+    let start_of = |name| Cell::new(Part::Jms, "start", name);
+    let mut program = match Program::start(site) {
+        Ok(program) => program,
+        Err(error) => return results.record(start_of(Name::FerryMq), Err(error)),
+    };
+    let mut servers = Vec::new();
+    // FerryMQ comes last: its journal would shrink again while the others warm up.
+    for name in options.servers(Part::Jms).into_iter().rev() {
+        let server = JmsServer::start(site, name);
+        match server.and_then(|server| program.warm_up(&server, options).map(|()| server)) {
+            Ok(server) => servers.push(server),
+            Err(error) => results.record(start_of(name), Err(error)),
+        }
+    }
+    for (workload, load) in loads(options) {
+        for server in (0..options.runs).flat_map(|_| &servers) {
+            let cell = Cell::new(Part::Jms, workload.key, server.name);
+            if workload.includes(server.name) && !results.has_failed(&cell) {
+                results.record(cell, program.turn(server, load, options.length));
+            }
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! The brokers with an AMQP 1.0 listener, and the JMS program that loads them.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use ferrymq_launcher::{PATIENCE, Process, run};
+
+use super::site::free_port;
+use super::{Site, ferrymq, rabbitmq};
+use crate::Result;
+use crate::clients::Queue;
+use crate::plan::Name;
+use crate::system::retry;
+
+const PROGRAM: &str = include_str!("../../../../tests/amqp-clients/jms/src/Benchmark.java");
+
+const QUEUE_PREFIX: &str = "JMS_";
+
+/// The most pairs of any workload.
+const QUEUES: usize = 8;
+
+/// A broker, which is killed when this is dropped.
+pub(crate) struct JmsServer {
+    pub(crate) name: Name,
+    port: u16,
+    processes: Vec<Process>,
+}
+
+impl JmsServer {
+    pub(crate) fn start(site: &Site, name: Name) -> Result<Self> {
+        let queues = Queue::numbered(QUEUE_PREFIX, QUEUES);
+        let (port, processes) = match name {
+            Name::FerryMq | Name::Baseline => ferrymq::amqp(site, name, &queues),
+            Name::RabbitMq => rabbitmq::amqp(site, &queues),
+            Name::Artemis => artemis(site),
+            Name::Redis | Name::ActiveMq | Name::Nats | Name::Floor => {
+                Err("it has no JMS workloads".into())
+            }
+        }?;
+        Ok(Self {
+            name,
+            port,
+            processes,
+        })
+    }
+
+    pub(crate) fn url_and_queue_prefix(&self) -> String {
+        let path = if self.name == Name::RabbitMq {
+            "/queues/"
+        } else {
+            ""
+        };
+        format!("amqp://127.0.0.1:{} {path}{QUEUE_PREFIX}", self.port)
+    }
+
+    pub(crate) fn processes(&self) -> Vec<u32> {
+        self.processes.iter().map(Process::id).collect()
+    }
+}
+
+/// The broker of `artemis create`, with one acceptor and no web console. It creates queues on first use.
+fn artemis(site: &Site) -> Result<(u16, Vec<Process>)> {
+    let (launcher, port) = (site.launcher(Name::Artemis, Path::new("sh"))?, free_port()?);
+    let arguments = format!(
+        "create broker --silent --user compare --password compare --allow-anonymous --host 127.0.0.1 --default-port {port} \
+         --no-web --no-amqp-acceptor --no-hornetq-acceptor --no-mqtt-acceptor --no-stomp-acceptor"
+    );
+    let mut create = launcher.command([site.installation(Name::Artemis).join("bin/artemis")]);
+    run(create.args(arguments.split(' ')), "")?;
+    let config = fs::read_to_string(launcher.directory().join("broker/etc/broker.xml"))?;
+    if !config.contains("<journal-type>ASYNCIO") {
+        println!("Artemis uses its NIO journal. Install libaio to measure its default journal.");
+    }
+    let mut command = launcher.command(["broker/bin/artemis", "run"]);
+    command.env("JAVA_ARGS_APPEND", "-Djava.net.preferIPv4Stack=true");
+    let process = site.group().start(&launcher, &mut command, port)?;
+    // It listens before it is active.
+    retry(PATIENCE, || {
+        let log = fs::read_to_string(launcher.directory().join("broker/log/artemis.log"))?;
+        Ok(log.find("AMQ221007").ok_or("it did not become active")?)
+    })?;
+    Ok((port, vec![process]))
+}
+
+impl Site {
+    /// The command for the JMS program, which ends with its input.
+    pub(crate) fn jms_program(&self) -> Result<Command> {
+        let source = self.jms_client().join("Benchmark.java");
+        fs::write(&source, PROGRAM)?;
+        let mut java = Command::new("java");
+        java.arg("-Dorg.slf4j.simpleLogger.defaultLogLevel=warn");
+        java.arg("-cp").arg(self.jms_client().join("*")).arg(source);
+        Ok(java)
+    }
+}
