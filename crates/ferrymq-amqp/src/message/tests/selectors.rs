@@ -219,6 +219,10 @@ proptest! {
         let mut stored = store(&sent);
         let d = &mut stored.descriptor;
         (d.user_identifier, d.put_application_name, d.put_time) = ("ann".into(), "app".into(), NOW);
+        // The queue manager gives every message an id.
+        if d.message_id.is_none() {
+            d.message_id = MessageId::new([1; 24]);
+        }
         changes.into_iter().for_each(|kind| change(d, kind));
         let (received, fields) = (Received::new(&stored, backouts, None), view(&stored, backouts));
         for (name, value) in received.jms_fields() {
