@@ -118,6 +118,11 @@ async fn proton_settles_deliveries_and_gets_every_section_back() {
 }
 
 #[tokio::test]
+async fn automatic_queues_do_not_escape_profiles_by_their_adapted_names() {
+    run(Library::Proton, &["test_automatic_names.py"]).await;
+}
+
+#[tokio::test]
 async fn a_link_that_holds_messages_too_long_is_detached() {
     if let Some(proton) = StockClient::find(Library::Proton) {
         let nodes = start(1, "unit_of_work_idle = \"1s\"").await;
