@@ -1,14 +1,11 @@
 //! Checkpoints fall behind the journal, on a single copy, on the standbys and on all replicas.
 
-use std::time::{Duration, Instant};
-
 use ferrymq_client::Client;
 use ferrymq_tests::amqp::{self, Endpoint, Library, StockClient};
 use ferrymq_tests::cluster::{Nodes, PATIENCE};
 use ferrymq_tests::slow_disk::{HUNG, SlowDisks};
 use ferrymq_tests::traffic::{get_from, put_to};
 use ferrymq_tests::wait::{eventually, until};
-use ferrymq_types::ReasonCode;
 use futures::future::join_all;
 
 use crate::replication::support::{Group, STEADY};
@@ -18,8 +15,11 @@ const STORAGE: &str = "max_message = '1MiB'\nsegment = '1MiB'\njournal = '8MiB'\
 /// Their commits take more of the journal than the last large message leaves of its segment.
 const GETS: usize = 40;
 
-/// Puts wait this long for a checkpoint, and are then refused. On a busy machine the steps of a test can take longer.
-const WAIT_MAX: Duration = Duration::from_secs(20);
+fn start(nodes: &mut Nodes, disks: &SlowDisks, number: usize) {
+    nodes.set_storage(number, STORAGE);
+    nodes.set_variable(number, "FERRYMQ_AWAIT_CHECKPOINTS", "1");
+    disks.start(nodes, number);
+}
 
 /// More is put at once than the journal holds, while no checkpoint can end on the `slow` nodes. Node 1 is active.
 /// `meanwhile` runs while the puts wait.
@@ -40,22 +40,17 @@ async fn outrun_checkpoints(
     // They share the connection with the single calls.
     let producer = client.session().await.expect("a session");
     let consumer = client.session().await.expect("a session");
-    let (earlier, start) = (warnings(), Instant::now());
+    let earlier = warnings();
     for &number in slow {
         disks.delay(number, &nodes.data(number).join("qmgrs/QM1/rows"), HUNG);
     }
     let produce = async |number: u64| {
         let put = put_to("Q", vec![7; 1_000_000]);
-        let refusal = if number < 5 {
-            client.put(put).await.err()
+        if number < 5 {
+            client.put(put).await.expect("the put waits");
         } else {
-            producer.put(put, None).await.err()
-        };
-        if let Some(error) = &refusal {
-            assert_eq!(error.reason(), ReasonCode::STORAGE_MEDIUM_FULL);
-            assert!(start.elapsed() >= WAIT_MAX, "the put did not wait");
+            producer.put(put, None).await.expect("the put waits");
         }
-        u64::from(refusal.is_none())
     };
     let consume = async {
         eventually(async || {
@@ -74,9 +69,8 @@ async fn outrun_checkpoints(
         assert!(nodes.depth(1, "Q").await < depth + 10);
         slow.iter().for_each(|number| disks.heal(*number));
     };
-    let (stored, ()) = tokio::join!(join_all((0..10).map(produce)), consume);
-    let stored: u64 = stored.iter().sum();
-    assert_eq!(nodes.depth(1, "Q").await, depth + stored);
+    tokio::join!(join_all((0..10).map(produce)), consume);
+    assert_eq!(nodes.depth(1, "Q").await, depth + 10);
     until("puts resume", async || {
         let log = nodes.logged(1);
         log.rfind("FMQ9011I") >= log.rfind("FMQ9012W")
@@ -87,8 +81,7 @@ async fn outrun_checkpoints(
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn u19_only_puts_to_a_single_copy_wait_for_a_checkpoint() {
     let (mut nodes, disks) = (Nodes::prepare(1, false).await, SlowDisks::build());
-    nodes.set_storage(1, STORAGE);
-    disks.start(&mut nodes, 1);
+    start(&mut nodes, &disks, 1);
     let group = Group::of(nodes, &[1], STEADY).with_objects().await;
     outrun_checkpoints(&group.nodes, &disks, &[1], &group.client(1).await, || ()).await;
 }
@@ -99,9 +92,8 @@ async fn regression_only_the_acknowledgements_of_other_amqp_sessions_pass_a_wait
         return;
     };
     let (mut nodes, disks) = (Nodes::prepare(1, false).await, SlowDisks::build());
-    nodes.set_storage(1, STORAGE);
     nodes.listen_amqp(1);
-    disks.start(&mut nodes, 1);
+    start(&mut nodes, &disks, 1);
     let group = Group::of(nodes, &[1], STEADY).with_objects().await;
     for object in [
         "CHANNEL(APP.AMQP) CHLTYPE(AMQP)",
@@ -111,14 +103,10 @@ async fn regression_only_the_acknowledgements_of_other_amqp_sessions_pass_a_wait
         group.nodes.define(1, &format!("DEFINE {object}")).await;
     }
     group.put_all("FORWARD", 0..2).await;
-    let (client, start) = (group.client(1).await, Instant::now());
+    let client = group.client(1).await;
     let forward = || {
         let state = amqp::run(&mut rhea.program(&Endpoint::of(&group.nodes, 1), "forward.js"));
-        let was_refused = state.starts_with("send answered") && start.elapsed() >= WAIT_MAX;
-        assert!(
-            state == "send waits, acknowledgement waits" || was_refused,
-            "{state}"
-        );
+        assert_eq!(state, "send waits, acknowledgement waits");
     };
     outrun_checkpoints(&group.nodes, &disks, &[1], &client, forward).await;
     group.nodes.wait_depth(1, "FORWARD", 0).await;
@@ -127,11 +115,10 @@ async fn regression_only_the_acknowledgements_of_other_amqp_sessions_pass_a_wait
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn u19_only_puts_to_replicas_wait_for_a_checkpoint() {
     let (nodes, disks) = (Nodes::prepare(3, true).await, SlowDisks::build());
-    let start = |nodes: &mut Nodes, number: usize| {
-        nodes.set_storage(number, STORAGE);
-        disks.start(nodes, number);
-    };
-    let group = Group::start_with(nodes, STEADY, start).await;
+    let group = Group::start_with(nodes, STEADY, |nodes: &mut Nodes, number| {
+        start(nodes, &disks, number)
+    })
+    .await;
     for slow in [&[2, 3][..], &[1, 2, 3]] {
         outrun_checkpoints(&group.nodes, &disks, slow, &group.client(1).await, || ()).await;
     }

@@ -9,6 +9,11 @@ use crate::engine_thread::commit::Room;
 /// How long puts wait for a checkpoint. From then on those that do not fit are refused, until one has made room.
 const CHECKPOINT_WAIT_MAX: Duration = Duration::from_secs(20);
 
+/// A test that holds up checkpoints lifts the limit, because its steps have none. Release builds ignore the variable.
+fn waits_without_limit() -> bool {
+    cfg!(feature = "crash-points") && std::env::var_os("FERRYMQ_AWAIT_CHECKPOINTS").is_some()
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verdict {
     Fits,
@@ -50,7 +55,7 @@ impl JournalRoom {
         } else if room.checkpoint_helps {
             let (since, largest) = self.shortage.get_or_insert((now, 0));
             *largest = needed.max(*largest);
-            if now - *since < CHECKPOINT_WAIT_MAX {
+            if now - *since < CHECKPOINT_WAIT_MAX || waits_without_limit() {
                 Verdict::Waits
             } else {
                 Verdict::Refused
