@@ -4,5 +4,9 @@
 mod schema_build;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    schema_build::generate(tonic_prost_build::configure(), &["ferrymq.channel.v1"]).map(drop)
+    schema_build::generate(
+        tonic_prost_build::configure(),
+        &["ferrymq.admin.v1", "ferrymq.channel.v1"],
+    )
+    .map(drop)
 }

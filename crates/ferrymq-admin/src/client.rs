@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use ferrymq_message::Message;
 use ferrymq_mqsc::Command;
-use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::v1::messaging_client::MessagingClient;
 use ferrymq_types::{MESSAGE_LENGTH_MAX, QueueName, ReasonCode};
 use futures::TryStreamExt as _;
@@ -15,6 +14,7 @@ use tonic::{Response, Status};
 use crate::error::{Error, Result};
 use crate::mqsc::{self, Object};
 use crate::node::Principal;
+use crate::schema::admin::v1 as pb;
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 const RESPONSE_BYTES_MAX: usize = MESSAGE_LENGTH_MAX as usize + (1 << 20);

@@ -42,8 +42,14 @@ struct DeadLetter {
     cause: String,
     origin_queue: String,
     origin_qmgr: String,
+    /// The topic string, if the origin queue belongs to a managed subscription.
+    origin_topic: Option<String>,
+    /// The name of that subscription, if the application gave it one.
+    origin_subscription: Option<String>,
+    /// When the message was to expire.
+    original_expiry: Option<String>,
     time: Option<String>,
-    /// Failed deliveries in the last cycle.
+    /// Failed deliveries in the last cycle; 0 if only a dead-letter header is known.
     attempts: u32,
 }
 
@@ -51,6 +57,8 @@ struct DeadLetter {
 #[schema(as = Message)]
 pub(crate) struct MessageDocument {
     message_id: String,
+    /// The id that an AMQP sender gave it. It is accepted in place of `message_id`.
+    jms_message_id: Option<String>,
     correl_id: Option<String>,
     queue: String,
     qmgr: String,
@@ -111,6 +119,7 @@ impl MessageDocument {
         };
         Self {
             message_id: message.id(),
+            jms_message_id: message.jms_id(),
             correl_id: message.correlation_id(),
             queue: queue.to_owned(),
             qmgr: qmgr.to_owned(),
@@ -146,6 +155,9 @@ impl MessageDocument {
                 cause: death.cause,
                 origin_queue: death.queue,
                 origin_qmgr: death.queue_manager,
+                origin_topic: message.origin_topic.clone(),
+                origin_subscription: message.origin_subscription.clone(),
+                original_expiry: message.original_expiry.map(|at| at.to_string()),
                 time: time(death.time_ms),
                 attempts: death.failed,
             }),

@@ -25,6 +25,8 @@ mod secret;
 mod selection;
 mod sessions;
 
+include!(concat!(env!("OUT_DIR"), "/schema.rs"));
+
 use std::sync::Arc;
 
 use axum::Router;

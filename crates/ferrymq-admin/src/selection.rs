@@ -13,7 +13,7 @@ use crate::error::{Error, Result};
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct Filter {
-    /// The message id: 48 hexadecimal digits.
+    /// The message id: 48 hexadecimal digits, or a `JMSMessageID`.
     pub(crate) message_id: Option<String>,
     /// The correlation id: 48 hexadecimal digits.
     pub(crate) correl_id: Option<String>,

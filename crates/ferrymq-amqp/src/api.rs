@@ -152,6 +152,14 @@ pub enum Command {
     },
     /// Refuses the connection, ends it, or answers [`Event::CloseRequested`].
     Close(Option<Error>),
+    /// Sends a text message of the lowest priority that expired long ago. A client that checks expiry settles it, unseen by the
+    /// application, when it reaches it in its buffer. It uses one credit, and is sent even if there is none.
+    Probe {
+        /// The consumer.
+        link: LinkId,
+        /// As for [`Command::Send`].
+        tag: u64,
+    },
 }
 
 /// Why a command had no effect. Each can result from a race with the peer; the connection goes on.
@@ -202,6 +210,14 @@ pub enum LinkEnding {
 pub struct LinkId {
     pub(crate) channel: u16,
     pub(crate) serial: u64,
+}
+
+impl LinkId {
+    /// Its session, as in [`Event::session`].
+    #[must_use]
+    pub const fn session(self) -> u16 {
+        self.channel
+    }
 }
 
 /// A transaction. An id is never reused within its connection.

@@ -94,6 +94,8 @@ pub struct AttachRequest {
     pub is_presettled: bool,
     /// Its session has a coordinator link, as a transacted JMS session has.
     pub is_transacted: bool,
+    /// Bytes of the longest encoded message that the peer accepts.
+    pub message_size_max: Option<u64>,
 }
 
 /// Our end of a link: where a producer's messages go, or where a consumer's come from.
@@ -165,6 +167,7 @@ impl AttachRequest {
             terminus,
             is_presettled: attach.snd_settle_mode == SenderSettleMode::Settled,
             is_transacted,
+            message_size_max: attach.max_message_size.filter(|size| *size > 0),
         })
     }
 }

@@ -1,15 +1,20 @@
 //! The records that decide for a queue whose name has an adapted form. See `docs/adr/0023-queue-names.md`.
 
-use ferrymq_objects::QueueManager;
+use ferrymq_objects::{Queue, QueueManager, Usage};
 use ferrymq_types::{Glob, QueueName};
 
 use crate::rights::{Grant, most_specific, specificity};
+
+/// The profiles with which `ferrymq init` closes the queues of failed messages. Those queues are recognised without their names.
+const FAILURE_PROFILES: [&str; 2] = ["**.BACKOUT", "**?POISON"];
 
 /// The names of one queue.
 pub(crate) struct QueueForms {
     /// The application's name if it is known.
     name: QueueName,
     former: Vec<QueueName>,
+    /// The end of the name is unknown, and the queue takes failed messages.
+    is_cut_failure_queue: bool,
 }
 
 impl QueueForms {
@@ -25,15 +30,31 @@ impl QueueForms {
         let named = profiles
             .filter_map(|profile| QueueName::new(profile.as_str()).ok())
             .find(|name| name.has_two_forms() && *name == given);
-        let name = objects.full_name(&named.unwrap_or(given)).clone();
-        let former = objects.former_names(&name);
-        Some(Self { name, former })
+        // Only a weak hash ties the end of the caller's name to a queue that is stored without it.
+        let stored = objects.queues.get(&given).map(|queue| &queue.base().name);
+        let stored = stored.filter(|name| name.as_str().len() >= QueueName::LENGTH_MAX);
+        let name = objects.full_name(named.as_ref().or(stored).unwrap_or(&given));
+        Some(Self {
+            former: objects.former_names(name),
+            is_cut_failure_queue: name.is_cut() && takes_failed_messages(objects, name),
+            name: name.clone(),
+        })
+    }
+
+    /// Tells the operator why profiles count that do not match the name.
+    pub(crate) fn advice(&self) -> Option<String> {
+        let name = &self.name;
+        name.is_cut().then(|| format!(
+            "only the adapted name is known, so each profile that could match the full name must allow the call. Run ALTER QLOCAL with the full name, or set a record with PROFILE('{name}')"
+        ))
     }
 
     /// Those of one user's or group's records that decide. An authority must be in all of them.
     pub(crate) fn deciding<'a>(&self, records: &[Grant<'a>]) -> Vec<Grant<'a>> {
         match self.name.stem() {
-            Some(stem) => for_unknown_name(records, self.name.as_str(), stem),
+            Some(stem) => {
+                for_unknown_name(records, self.name.as_str(), stem, self.is_cut_failure_queue)
+            }
             None => self.for_known_name(records),
         }
     }
@@ -66,7 +87,12 @@ impl QueueForms {
 }
 
 /// The record for the adapted name, and every record that could be the one for the application's name.
-fn for_unknown_name<'a>(records: &[Grant<'a>], name: &str, stem: &str) -> Vec<Grant<'a>> {
+fn for_unknown_name<'a>(
+    records: &[Grant<'a>],
+    name: &str,
+    stem: &str,
+    is_failure_queue: bool,
+) -> Vec<Grant<'a>> {
     let found = match best(records, name) {
         Some(found) if is_generic(&found) => found,
         exact_or_none => return Vec::from_iter(exact_or_none),
@@ -79,8 +105,9 @@ fn for_unknown_name<'a>(records: &[Grant<'a>], name: &str, stem: &str) -> Vec<Gr
     }));
     let possible = generic().filter(|record| {
         let pattern = record.profile.as_str().replace(['-', ':'], "_");
-        // The end of the pattern may match the part of the name that was cut off. But `**.BACKOUT` must not close every such name.
-        let shortest = if is_cut && !pattern.starts_with("**") {
+        // The end of the pattern may match the part of the name that was cut off.
+        let is_ruled_out = !is_failure_queue && FAILURE_PROFILES.contains(&pattern.as_str());
+        let shortest = if is_cut && !is_ruled_out {
             1
         } else {
             pattern.len()
@@ -96,6 +123,21 @@ fn for_unknown_name<'a>(records: &[Grant<'a>], name: &str, stem: &str) -> Vec<Gr
             && starts.any(|start| Glob::Qualifiers.matches(start, stem))
     });
     possible.chain([found]).collect()
+}
+
+fn takes_failed_messages(objects: &QueueManager, name: &QueueName) -> bool {
+    if objects.attributes.dead_letter_queue_name.as_ref() == Some(name) {
+        return true;
+    }
+    objects.queues.values().any(|queue| {
+        let local = match queue {
+            Queue::Local(local) => local,
+            Queue::Model(model) => &model.template,
+            Queue::Remote(_) | Queue::Alias(_) => return false,
+        };
+        local.backout_requeue_name.as_ref() == Some(name)
+            || (local.base.name == *name && local.usage != Usage::Normal)
+    })
 }
 
 fn best<'a>(records: &[Grant<'a>], name: &str) -> Option<Grant<'a>> {

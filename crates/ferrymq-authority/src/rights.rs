@@ -226,10 +226,13 @@ pub fn check(
     let named = objects.first().cloned();
     let named = named.unwrap_or((AuthorityObject::QueueManager, String::new()));
     let has = rights(queue_manager, user, named.0, &named.1);
+    let is_queue = named.0 == AuthorityObject::Queue;
+    let forms = QueueForms::of(queue_manager, &named.1).filter(|_| is_queue);
+    let advice = forms.and_then(|forms| forms.advice());
     Err(Refusal {
         user: user.name.clone(),
         missing: wanted.difference(&has).copied().collect(),
-        records: records.collect(),
+        records: records.chain(advice).collect(),
         object: named,
     })
 }

@@ -36,6 +36,8 @@ mod replication;
 mod session;
 mod stream;
 
+include!(concat!(env!("OUT_DIR"), "/schema.rs"));
+
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// Requests and responses, as they travel.
@@ -59,7 +61,7 @@ pub use connector::{
     Route,
 };
 pub use credentials::Credentials;
-pub use dlq::Dlq;
+pub use dlq::{DeadLetterGroup, Dlq};
 pub use error::ClientError;
 pub use ferrymq_proto::status::CallError;
 pub use ferrymq_proto::{properties_from_wire, properties_to_wire};

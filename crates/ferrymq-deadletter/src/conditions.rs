@@ -129,8 +129,7 @@ fn fits_queue(pattern: &str, queue: &str, text: &str) -> bool {
         let name = QueueName::new(queue)
             .ok()
             .filter(QueueName::has_two_forms)?;
-        let matches = |form: &str| fits(pattern, &[form, rest].concat());
-        Some(name.is_pattern_for(name.mq_name(), pattern, matches))
+        Some(fits(pattern, &[name.mq_name(), rest].concat()))
     };
     fits(pattern, text) || QueueName::are_same(pattern, text) || fits_adapted() == Some(true)
 }

@@ -71,6 +71,7 @@ pub(crate) fn entry_of(
         journaled_count: 0,
         priority: descriptor.priority,
         persistence: descriptor.persistence,
+        is_demoted: false,
         reports_expiry: descriptor.report.expiration() != RequestedReport::No,
         failed: descriptor
             .failure
@@ -152,6 +153,8 @@ pub(crate) struct Entry {
     pub(crate) journaled_count: u32,
     pub(crate) priority: Priority,
     pub(crate) persistence: Persistence,
+    /// It was sent as persistent, but its temporary queue stores nothing.
+    pub(crate) is_demoted: bool,
     /// Whether its putter wants to hear when it expires.
     pub(crate) reports_expiry: bool,
     /// Whether it failed before it came to its queue.

@@ -5,8 +5,10 @@ use std::borrow::Cow;
 use bytes::Bytes;
 use ferrymq_amqp::message::{FORMAT_AMQP, body_as_json};
 use ferrymq_conversion::Representation;
-use ferrymq_proto::{admin_v1 as pb, v1};
-use ferrymq_types::{DeadLetterHeader, MessageDescriptor, Timestamp};
+use ferrymq_proto::v1::property::Value;
+use ferrymq_proto::{admin_v1 as pb, convert, v1};
+use ferrymq_types::amqp::{Id, NATIVE_FACTS, jms_message_id};
+use ferrymq_types::{DeadLetter, DeadLetterHeader, MessageDescriptor, Timestamp};
 
 use crate::{InvalidValue, id_text, is_shown};
 
@@ -32,34 +34,78 @@ pub struct Message {
     pub size: u64,
     /// The failure that brought the message to its queue: as its queue manager recorded it, or else as the header tells it.
     pub death: Option<v1::Death>,
+    /// The topic string, if it failed on the queue of a managed subscription.
+    pub origin_topic: Option<String>,
+    /// The name of that subscription, if the application gave it one.
+    pub origin_subscription: Option<String>,
+    /// When a dead letter was to expire.
+    pub original_expiry: Option<Timestamp>,
     /// The place on the queue; 0 for a message that was got.
     pub position: u64,
     /// What the dead-letter rules do with it next.
     pub ruling: Option<pb::Ruling>,
 }
 
+/// Where a dead letter failed, as its application knows it: a topic and subscription, or else the queue.
+#[must_use]
+pub fn origin_text(queue: &str, topic: Option<&str>, subscription: Option<&str>) -> String {
+    match [topic, subscription].map(Option::unwrap_or_default) {
+        ["", _] => queue.to_owned(),
+        [topic, ""] => format!("topic {topic}"),
+        [topic, name] => format!("topic {topic}, subscription {name}"),
+    }
+}
+
+fn property<'a>(descriptor: &'a v1::MessageDescriptor, name: &str) -> Option<&'a Value> {
+    let found = descriptor.properties.iter().find(|it| it.name == name);
+    found?.value.as_ref()
+}
+
+fn text_property<'a>(descriptor: &'a v1::MessageDescriptor, name: &str) -> Option<&'a str> {
+    match property(descriptor, name) {
+        Some(Value::String(text)) => Some(text),
+        _ => None,
+    }
+}
+
 impl Message {
     /// Decodes a message of the messaging service.
     #[must_use]
     pub fn new(message: v1::Message) -> Self {
-        let (descriptor, data) = (message.descriptor.unwrap_or_default(), message.data);
-        let header = (descriptor.format == MessageDescriptor::FORMAT_DEAD_LETTER_HEADER)
-            .then(|| DeadLetterHeader::read(&data).ok())
-            .flatten();
+        let (mut descriptor, data) = (message.descriptor.unwrap_or_default(), message.data);
+        let [topic, subscription, expiry] = NATIVE_FACTS;
+        let [origin_topic, origin_subscription] =
+            [topic, subscription].map(|name| text_property(&descriptor, name).map(str::to_owned));
+        let original_expiry = match property(&descriptor, expiry) {
+            Some(Value::Int64(ms)) => u64::try_from(*ms).ok().map(Timestamp::from_millis),
+            _ => None,
+        };
+        convert::remove_facts(&mut descriptor.properties);
+        let outer = MessageDescriptor {
+            format: descriptor.format.clone(),
+            ..MessageDescriptor::default()
+        };
+        let header = DeadLetterHeader::of(&outer, &data);
         let body = data.slice(header.as_ref().map_or(0, |_| DeadLetterHeader::LENGTH)..);
-        let told = |header: &DeadLetterHeader| v1::Death {
-            reason: header.reason.get(),
-            time_ms: header
-                .time()
-                .map_or(descriptor.put_time_ms, Timestamp::as_millis),
-            queue: header.destination_queue.clone(),
-            queue_manager: header.destination_queue_manager.clone(),
-            by: header.put_application_name.clone(),
-            ..Default::default()
+        let told = || {
+            let dead = DeadLetter::of(&outer, &data)?;
+            Some(v1::Death {
+                reason: dead.reason().get(),
+                time_ms: dead
+                    .time()
+                    .map_or(descriptor.put_time_ms, Timestamp::as_millis),
+                queue: dead.queue().to_owned(),
+                queue_manager: dead.queue_manager().to_owned(),
+                by: header.as_ref()?.put_application_name.clone(),
+                ..Default::default()
+            })
         };
         let recorded = descriptor.failure.as_ref().and_then(|f| f.current.clone());
         Self {
-            death: recorded.or_else(|| header.as_ref().map(told)),
+            death: recorded.or_else(told),
+            origin_topic,
+            origin_subscription,
+            original_expiry,
             descriptor,
             data,
             header,
@@ -88,6 +134,26 @@ impl Message {
     #[must_use]
     pub fn id(&self) -> String {
         id_text(&self.descriptor.message_id)
+    }
+
+    /// The `JMSMessageID` that its sender gave it.
+    #[must_use]
+    pub fn jms_id(&self) -> Option<String> {
+        let stated = text_property(&self.descriptor, "jms.Mid")?;
+        // A report or a reply may have kept the properties of another message.
+        let is_own = Id::from_text(stated).to_native()[..] == self.descriptor.message_id[..];
+        is_own.then(|| jms_message_id(stated).into_owned())
+    }
+
+    /// The [`origin_text`] of a dead letter; empty for any other message.
+    #[must_use]
+    pub fn origin(&self) -> String {
+        let queue = self.death.as_ref().map_or("", |death| &death.queue);
+        origin_text(
+            queue,
+            self.origin_topic.as_deref(),
+            self.origin_subscription.as_deref(),
+        )
     }
 
     /// The correlation id in hexadecimal digits; `None` if it is all zeros.

@@ -7,7 +7,7 @@ mod hex_dump;
 mod ids;
 mod properties;
 
-pub use decoded::Message;
+pub use decoded::{Message, origin_text};
 pub use hex_dump::hex_dump;
 pub use ids::{id_text, parse_full_id, parse_id, parse_wanted_id};
 pub use properties::{is_shown, parse_assignment, parse_property, property_text};

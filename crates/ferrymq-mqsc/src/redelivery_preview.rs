@@ -58,6 +58,12 @@ pub(crate) fn effective(name: &str, qmgr: &QueueManager) -> Option<DisplayedObje
         pairs.push((keyword.to_owned(), Some(value)));
         pairs.push(("FROM".to_owned(), Some(text(&from))));
     }
+    if redelivery.max_failures.is_none()
+        && !redelivery.schedule.delays()
+        && (usage.keeps_failed() || is_backout_queue(qmgr, &queue.base.name))
+    {
+        redelivery.schedule = Redelivery::LAST_QUEUE_SCHEDULE;
+    }
     let last = redelivery
         .max_failures
         .map_or(DELAYS_SHOWN, |n| n.saturating_sub(1).min(DELAYS_SHOWN));
@@ -71,6 +77,19 @@ pub(crate) fn effective(name: &str, qmgr: &QueueManager) -> Option<DisplayedObje
     Some(DisplayedObject {
         heading: "FMQ8006I: Display effective redelivery policy details.".to_owned(),
         pairs,
+    })
+}
+
+/// Whether a `BOQNAME` leads to the local queue `name`.
+fn is_backout_queue(qmgr: &QueueManager, name: &QueueName) -> bool {
+    let mut named = qmgr.queues.values().filter_map(|queue| match queue {
+        Queue::Local(local) => local.backout_requeue_name.as_ref(),
+        Queue::Model(model) => model.template.backout_requeue_name.as_ref(),
+        Queue::Remote(_) | Queue::Alias(_) => None,
+    });
+    named.any(|named| {
+        qmgr.resolve_for_input(named)
+            .is_ok_and(|(local, _)| local.base.name == *name)
     })
 }
 
@@ -124,7 +143,14 @@ pub fn dead_letter_problem(qmgr: &QueueManager, kind: ObjectKind, name: &str) ->
     let Queue::Local(queue) = qmgr.queues.get(&QueueName::new(name).ok()?)? else {
         return None;
     };
-    let policy = qmgr.redelivery_for(name, qmgr.usage_of(queue))?;
+    let usage = qmgr.usage_of(queue);
+    if queue.dead_letter_service
+        && !matches!(usage, Usage::Backout | Usage::DeadLetter | Usage::Poison)
+    {
+        let why = "DLQSVC(YES) has no effect, so no rule handles its messages; add USAGE(BACKOUT)";
+        return Some(why.to_owned());
+    }
+    let policy = qmgr.redelivery_for(name, usage)?;
     if let Some(target) = &policy.dead_letter_queue
         && let Some(why) = obstacle(qmgr, target, Usage::DeadLetter)
     {

@@ -53,6 +53,9 @@ impl Command {
     /// bodies among saved messages.
     pub const VERSION_OF_STORE_REVISION_1: u32 = 13;
 
+    /// The first version with `SUBDLQ`.
+    pub(crate) const VERSION_OF_TOPIC_DEAD_LETTERS: u32 = 13;
+
     /// The first version with `ORDERKEY` and `ORDERACT`.
     pub const VERSION_OF_ORDER_KEYS: u32 = 13;
 
@@ -62,7 +65,7 @@ impl Command {
     /// New queue managers have `MAXHANDS(4096)`.
     pub(crate) const VERSION_OF_MANY_HANDLES: u32 = 13;
 
-    /// The first version that stores queue names and patterns that IBM MQ would refuse.
+    /// The first version that stores queue names, patterns and selectors that IBM MQ would refuse.
     pub const VERSION_OF_FULL_NAMES: u32 = 13;
 
     /// The first version with uniform clusters, and with queue managers that are moved and deleted by commands.
@@ -270,7 +273,7 @@ impl Action {
             Self::Delete { kind, .. } => of_deleted(kind),
             Self::DeleteAlone { kind, .. } => of_deleted(kind).max(Command::VERSION_OF_KEPT),
         };
-        if self.has_full_names() {
+        if self.exceeds_mq_limits() {
             version.max(Command::VERSION_OF_FULL_NAMES)
         } else {
             version

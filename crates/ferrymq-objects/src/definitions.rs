@@ -79,9 +79,9 @@ impl Definitions {
             let version = command.version;
             Err(CommandError::NotYet { version })
         } else if self.command_version < Command::VERSION_OF_FULL_NAMES
-            && command.action.has_full_names()
+            && command.action.exceeds_mq_limits()
         {
-            // An older release proposed it, and refuses it for that name.
+            // An older release proposed it, and refuses it for that value.
             let version = Command::VERSION_OF_FULL_NAMES;
             Err(CommandError::NotYet { version })
         } else if self.concerns_uniform_cluster(command) {

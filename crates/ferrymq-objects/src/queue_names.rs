@@ -1,11 +1,11 @@
 //! Queue names that IBM MQ would refuse: their form in commands and snapshots, and the queues that they find.
 //! See `docs/adr/0023-queue-names.md`.
 
-use std::collections::BTreeSet;
-
+use ferrymq_selector::SELECTOR_LENGTH_MAX;
 use ferrymq_types::{AttributeValue, QueueName};
 
 use crate::kind::declaration;
+use crate::redelivery::targets::TargetName;
 use crate::{Action, AttributeForm, Attributes, ObjectClass, ObjectKind, Queue, QueueManager};
 
 /// The [stored name](QueueName::stored_name) of the queue called `text`.
@@ -87,16 +87,18 @@ impl Action {
         self
     }
 
-    /// Whether it has a queue name or pattern that needs [`crate::Command::VERSION_OF_FULL_NAMES`].
+    /// Whether it has a queue name, pattern or selector that needs [`crate::Command::VERSION_OF_FULL_NAMES`].
     #[must_use]
-    pub fn has_full_names(&self) -> bool {
+    pub fn exceeds_mq_limits(&self) -> bool {
         let in_name = |class, name: &str| {
             matches!(class, ObjectClass::Queue | ObjectClass::Redelivery) && is_beyond_mq(name)
         };
         let in_values = |kind, attributes: &Attributes| {
             let forms = &[AttributeForm::QueueName, AttributeForm::NamePart];
             let prefix = attributes.get("TMPQPRFX").and_then(AttributeValue::as_str);
+            let selector = attributes.get("SELECTOR").and_then(AttributeValue::as_str);
             prefix.is_some_and(is_beyond_mq)
+                || selector.is_some_and(|text| text.len() > SELECTOR_LENGTH_MAX)
                 || values_beyond_mq(kind, attributes, forms).next().is_some()
         };
         match self {
@@ -145,9 +147,7 @@ impl QueueManager {
             return self.former_target(name);
         };
         // Another name with the same hash may be covered by other authority profiles.
-        let own = &found.base().name;
-        let collides = name.has_two_forms() && own.has_two_forms() && own.as_str() != name.as_str();
-        (!collides).then_some(found)
+        (!name.collides_with(&found.base().name)).then_some(found)
     }
 
     /// The dead-letter or expiry queue with a [former name](Self::former_names) of `name`, unless a local queue has `name` itself.
@@ -163,13 +163,16 @@ impl QueueManager {
     }
 
     /// The names that release 0.2.0 may have given the individual dead-letter or expiry queue `name`: it put the prefix and suffix
-    /// around the MQ name of the source.
+    /// around the MQ name of the source, or around a subscription's label with a hash.
     #[must_use]
     pub fn former_names(&self, name: &QueueName) -> Vec<QueueName> {
         if !name.has_two_forms() {
             return Vec::new();
         }
-        self.with_source_as(name, QueueName::mq_name)
+        let mut names = self.with_source_as(name, QueueName::mq_name);
+        let splits = self.target_names(name.as_str());
+        names.extend(splits.iter().filter_map(TargetName::hashed));
+        names
     }
 
     /// The name of which `name` is a [former name](Self::former_names).
@@ -180,22 +183,12 @@ impl QueueManager {
 
     /// The other names that result if the part of `target` between a policy's prefix and suffix is written in `form`.
     fn with_source_as(&self, target: &QueueName, form: fn(&QueueName) -> &str) -> Vec<QueueName> {
-        let (mut prefixes, mut suffixes) = (BTreeSet::from(["DLQ.", "EXP."]), BTreeSet::from([""]));
-        for policy in self.redelivery.values() {
-            prefixes.extend(policy.dead_letter_prefix.as_deref());
-            prefixes.extend(policy.expiry_prefix.as_deref());
-            suffixes.extend(policy.dead_letter_suffix.as_deref());
-            suffixes.extend(policy.expiry_suffix.as_deref());
-        }
-        prefixes.retain(|prefix| target.as_str().starts_with(prefix));
-        let rewritten = |(prefix, suffix): (&str, &str)| {
-            let source = target.as_str().strip_prefix(prefix)?.strip_suffix(suffix)?;
-            let source = QueueName::new(source).ok()?;
-            QueueName::new(&[prefix, form(self.full_name(&source)), suffix].concat()).ok()
+        let rewritten = |parts: TargetName<'_>| {
+            let source = QueueName::new(parts.source).ok()?;
+            QueueName::new(&parts.around(form(self.full_name(&source)))).ok()
         };
-        prefixes
-            .iter()
-            .flat_map(|prefix| suffixes.iter().map(move |suffix| (*prefix, *suffix)))
+        self.target_names(target.as_str())
+            .into_iter()
             .filter_map(rewritten)
             .filter(|name| name != target)
             .collect()

@@ -2,7 +2,7 @@
 //!
 //! Source: IBM MQ, "Name resolution".
 
-use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
+use ferrymq_types::{QueueManagerName, QueueName, ReasonCode, TemporaryName};
 
 use crate::{
     AliasQueue, ClusterMember, ClusterQueue, DefinitionType, LocalQueue, Queue, QueueManager,
@@ -168,9 +168,9 @@ impl QueueManager {
         {
             return Ok(target);
         }
-        let found = self
-            .queue_named(queue)
-            .ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
+        let Some(found) = self.queue_named(queue) else {
+            return (self.temporary_queue_of_peer(queue)).ok_or(ReasonCode::UNKNOWN_OBJECT_NAME);
+        };
         match found {
             Queue::Local(_) | Queue::Remote(_) => self.resolve_base(found, path),
             // Only an open makes a queue from it.
@@ -189,6 +189,15 @@ impl QueueManager {
                 self.resolve_base(base, path)
             }
         }
+    }
+
+    /// The ways to the member of the uniform cluster that generated this name for a JMS temporary queue. They apply even if this
+    /// queue manager was named, as it is in a request that was sent through it.
+    fn temporary_queue_of_peer(&self, queue: &QueueName) -> Option<Target<'_>> {
+        let name = TemporaryName::of(queue.as_str())
+            .filter(|name| name.is_jms() && !name.is_from(&self.attributes.name))?;
+        let mut peers = self.uniform_peers().map(|peer| &peer.queue_manager);
+        self.ways_to(queue, peers.find(|peer| name.is_from(peer))?)
     }
 
     /// The places where clusters have a queue. A definition here that no cluster knows comes before them.

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use ferrymq_types::amqp::{NATIVE_FACTS, Scalar, fact};
 use ferrymq_types::{
-    AccountingToken, ApplicationType, CorrelationId, FailureRecord, MessageDescriptor, MessageId,
-    MessageType, Persistence, Priority, QueueName, ReasonCode, ReportOptions, Timestamp,
+    AccountingToken, ApplicationType, CorrelationId, DeadLetter, FailureRecord, MessageDescriptor,
+    MessageId, MessageType, Persistence, Priority, QueueName, ReasonCode, ReportOptions, Timestamp,
 };
 
 use crate::{properties_from_wire, properties_to_wire, v1};
@@ -114,6 +115,7 @@ pub fn put_descriptor(
     now: Timestamp,
 ) -> Result<PutDescriptor, ReasonCode> {
     let defaults = context.take(&mut d)?;
+    remove_facts(&mut d.properties);
     let or = |value: u32, default: u32| if value == 0 { default } else { value };
     let expires_at = match d.expiry {
         None => None,
@@ -247,6 +249,27 @@ pub fn descriptor_to_wire(
     }
 }
 
+/// Adds the facts of a dead letter that have no field, as the properties `mqext.DeadLetter*`.
+pub fn add_facts(dead: &DeadLetter<'_>, properties: &mut Vec<v1::Property>) {
+    remove_facts(properties);
+    properties.extend(NATIVE_FACTS.into_iter().filter_map(|name| {
+        let value = match fact(dead, name) {
+            Some(Scalar::String(text)) => v1::property::Value::String(text.to_owned()),
+            Some(Scalar::Long(n)) => v1::property::Value::Int64(n),
+            _ => return None,
+        };
+        Some(v1::Property {
+            name: name.to_owned(),
+            value: Some(value),
+        })
+    }));
+}
+
+/// Removes the properties of [`add_facts`], which are never stored.
+pub fn remove_facts(properties: &mut Vec<v1::Property>) {
+    properties.retain(|it| !NATIVE_FACTS.contains(&it.name.as_str()));
+}
+
 /// An id of zeros is empty.
 fn id_to_wire<const N: usize>(id: &[u8; N]) -> bytes::Bytes {
     if *id == [0; N] {
@@ -297,6 +320,35 @@ fn failure_to_wire(record: &FailureRecord) -> v1::FailureRecord {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_put_drops_the_facts_that_a_get_added() {
+        let mut dead = MessageDescriptor {
+            expires_at: Some(Timestamp::from_millis(900)),
+            ..MessageDescriptor::default()
+        };
+        let (reason, now) = (ReasonCode::Q_FULL, Timestamp::ZERO);
+        let header = ferrymq_types::DeadLetterHeader::wrap(
+            &mut dead,
+            &bytes::Bytes::new(),
+            reason,
+            "Q",
+            "QM1",
+            "qm",
+            now,
+        );
+        let mut wire = descriptor_to_wire(&dead, 0, now);
+        add_facts(
+            &DeadLetter::of(&dead, &header).unwrap(),
+            &mut wire.properties,
+        );
+        assert_eq!(
+            wire.properties[0].value,
+            Some(v1::property::Value::Int64(900))
+        );
+        let put = put_descriptor(wire, ContextFields::All, now).unwrap();
+        assert!(put.descriptor.properties.is_empty());
+    }
 
     #[test]
     fn inv_c6_a_descriptor_survives_a_channel() {

@@ -3,7 +3,8 @@
 use bytes::Bytes;
 use ferrymq_types::{
     ChannelName, Death, DeliveryCount, FailureRecord, Intervention, PastDeaths, QueueManagerName,
-    QueueName, ReasonCode, Refusal, Rejection, Removal, Sent, Sequence, Timestamp, UndoState,
+    QueueName, ReasonCode, Refusal, Rejection, Removal, Sent, Sequence, Subscriber, Timestamp,
+    UndoState,
 };
 
 use crate::schema::storage::v1 as pb;
@@ -64,6 +65,12 @@ pub(crate) fn failure_to_stored(record: &FailureRecord) -> pb::FailureRecord {
                 restored: done.restored,
                 undo: done.undo.as_deref().map(undo_to_stored),
                 transmission_queue: done.transmission_queue.as_ref().map(ToString::to_string),
+                subscriber: done.subscriber.as_ref().map(|it| pb::Subscriber {
+                    topic: it.topic.clone(),
+                    name: it.name.clone(),
+                    durable: it.durable,
+                    owner: it.owner.clone(),
+                }),
                 refusal: done.refusal.as_ref().map(|refusal| pb::Refusal {
                     channel: refusal.channel.to_string(),
                     user: refusal.user.clone(),
@@ -112,6 +119,11 @@ pub(crate) fn failure_from_stored(stored: pb::FailureRecord) -> Result<FailureRe
         done.transmission_queue = queue
             .transpose()
             .map_err(|e| value("transmission_queue", e))?;
+        done.subscriber = stored.subscriber.map(|it| {
+            let mut subscriber = Subscriber::new(it.topic, it.name, it.durable);
+            subscriber.owner = it.owner;
+            subscriber
+        });
         if let Some(refusal) = stored.refusal {
             let channel = ChannelName::new(&refusal.channel).map_err(|e| value("channel", e))?;
             done.refusal = Some(Refusal::new(channel, refusal.user));

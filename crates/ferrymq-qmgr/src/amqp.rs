@@ -42,6 +42,9 @@ use compatibility::Compatibility;
 use driver::Driver;
 use wire::Wire;
 
+/// Browsers of a connection.
+const BROWSERS_MAX: usize = 1000;
+
 /// Bytes of a message beside its data: the other sections, and a margin.
 const ENVELOPE_BYTES: u32 = 1024 * 1024;
 
@@ -155,6 +158,7 @@ impl Server {
         let options = SessionOptions {
             strict_commit: true,
             parks_puts: true,
+            browsers_max: BROWSERS_MAX,
             peer: Some(peer.clone()),
             ..SessionOptions::default()
         };

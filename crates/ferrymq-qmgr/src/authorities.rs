@@ -386,8 +386,8 @@ impl Asker {
         if self.is_unrestricted(&objects) {
             return Ok(());
         }
-        let complete = |(kind, name): &ObjectName| (*kind, handle.long_names().complete(name));
-        let names: &[ObjectName] = &Vec::from_iter(names.iter().map(complete));
+        let stored = |(kind, name): &ObjectName| (*kind, handle.long_names().stored(*kind, name));
+        let names: &[ObjectName] = &Vec::from_iter(names.iter().map(stored));
         let by_role = |authority| {
             names
                 .first()

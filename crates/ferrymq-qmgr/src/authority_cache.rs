@@ -1,16 +1,16 @@
 //! What a queue manager remembers of its users' authorities: the answers of the records, and who made each dynamic queue.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use ferrymq_authority::{ObjectName, Refusal, User, is_own_queue_name, topic_objects};
 use ferrymq_objects::{Authority, AuthorityObject, QueueManager, TopicTree};
-use ferrymq_types::QueueName;
+use ferrymq_types::{QueueName, TemporaryName};
 
 /// Answers that are kept; beyond it all are forgotten and found again.
 const ANSWERS_MAX: usize = 10_000;
 
-/// Dynamic queues of which it is known who made them; beyond it the first by name is forgotten, and records alone decide of it.
+/// Dynamic queues of which it is known who made them; beyond it the oldest temporary one, or else the first by name, is forgotten, and records alone decide of it.
 const MAKERS_MAX: usize = 100_000;
 
 /// What was asked before, for the definitions as they are.
@@ -34,12 +34,19 @@ impl Answers {
     }
 }
 
+#[derive(Debug, Default)]
+struct Makers {
+    users: BTreeMap<QueueName, Arc<User>>,
+    /// The generated names of temporary queues among them, oldest first.
+    temporary: VecDeque<QueueName>,
+}
+
 /// The authorities of a queue manager's users.
 #[derive(Debug, Default)]
 pub(crate) struct Authorities {
     answers: Mutex<Answers>,
     /// Who made a dynamic queue may do everything with it.
-    makers: Mutex<BTreeMap<QueueName, Arc<User>>>,
+    makers: Mutex<Makers>,
 }
 
 impl Authorities {
@@ -52,7 +59,7 @@ impl Authorities {
         self.answers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn makers(&self) -> std::sync::MutexGuard<'_, BTreeMap<QueueName, Arc<User>>> {
+    fn makers(&self) -> std::sync::MutexGuard<'_, Makers> {
         self.makers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -61,9 +68,18 @@ impl Authorities {
     /// Source: IBM MQ, "Authorizations for MQI calls": the user who opens a model queue is given all authorities for the new one.
     pub(crate) fn made(&self, queue: QueueName, user: &Arc<User>) {
         let mut makers = self.makers();
-        makers.insert(queue, Arc::clone(user));
-        if makers.len() > MAKERS_MAX {
-            makers.pop_first();
+        if makers.users.len() >= MAKERS_MAX {
+            match makers.temporary.pop_front() {
+                Some(oldest) => drop(makers.users.remove(&oldest)),
+                None => drop(makers.users.pop_first()),
+            }
+        }
+        let is_new = makers
+            .users
+            .insert(queue.clone(), Arc::clone(user))
+            .is_none();
+        if is_new && TemporaryName::of(queue.as_str()).is_some() {
+            makers.temporary.push_back(queue);
         }
     }
 
@@ -76,7 +92,7 @@ impl Authorities {
         // What a command defined is not what was made once under its name.
         *kind == AuthorityObject::Queue
             && QueueName::new(name).is_ok_and(|name| {
-                let maker = self.makers().get(&name).cloned();
+                let maker = self.makers().users.get(&name).cloned();
                 maker.is_some_and(|m| m.name == user.name)
                     && !objects.queues.contains_key(&name)
                     && !is_own_queue_name(objects, &name)

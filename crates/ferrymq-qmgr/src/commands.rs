@@ -252,7 +252,11 @@ impl Executor<'_> {
                 Answer::authorities(&query, found)
             }
             Statement::DisplayRights(mut query) => {
-                query.name = self.local.handle.long_names().complete(&query.name);
+                query.name = self
+                    .local
+                    .handle
+                    .long_names()
+                    .stored(query.object, &query.name);
                 rights::rights(&self.objects(), &query)
             }
             Statement::StartListener { name } => self.start_listener(&name),

@@ -82,7 +82,7 @@ impl fmt::Display for SelectorError {
         match &self.kind {
             SelectorErrorKind::TooLong => write!(
                 f,
-                "longer than {CONSUMER_SELECTOR_LENGTH_MAX} bytes, or {SELECTOR_LENGTH_MAX} bytes in a subscription, rule or job"
+                "longer than {CONSUMER_SELECTOR_LENGTH_MAX} bytes, or {SELECTOR_LENGTH_MAX} bytes in a rule or job"
             ),
             SelectorErrorKind::Unexpected {
                 found: Some(found),

@@ -4,54 +4,48 @@ use std::borrow::Cow;
 
 use ferrymq_types::amqp::{
     DEAD_LETTER_PREFIX, DELIVERY_TIME, Id, Item, JmsView, PROVIDER_PROPERTIES, Scalar,
-    TOPIC_PROPERTY, field, header, is_native_name, uuid_text,
+    TOPIC_PROPERTY, fact, field, is_native_name, jms_message_id, uuid_text, without_header,
 };
-use ferrymq_types::{Persistence, PropertyValue, Timestamp};
+use ferrymq_types::{DeadLetter, PropertyValue, Timestamp};
 
 use crate::ids::same_id;
 use crate::{MessageFields, Value};
 
-/// The numeric and the symbolic descriptor of an AMQP section.
-type Section = (u64, &'static str);
-
-const HEADER: Section = (0x70, "amqp:header:list");
-const ANNOTATIONS: Section = (0x72, "amqp:message-annotations:map");
-const PROPERTIES: Section = (0x73, "amqp:properties:list");
-const APPLICATION: Section = (0x74, "amqp:application-properties:map");
-
-/// Kinds of sections. It bounds the search in a property that an application has forged.
-const SECTIONS_MAX: usize = 9;
-
 pub(crate) struct JmsFields<'a> {
     message: MessageFields<'a>,
+    header: &'a [u8],
     view: JmsView<'a>,
 }
 
 impl<'a> JmsFields<'a> {
-    pub(crate) fn new(message: MessageFields<'a>) -> Self {
+    pub(crate) fn new(message: MessageFields<'a>, header: &'a [u8]) -> Self {
         let view = JmsView::new(message.descriptor);
-        Self { message, view }
+        Self {
+            message,
+            header,
+            view,
+        }
     }
 
     /// The value of a name that no native property has.
     pub(crate) fn get(&self, name: &str) -> Option<Value<'a>> {
-        let (d, backouts) = (self.message.descriptor, self.message.backout_count);
+        let d = self.message.descriptor;
         let number = |n: u32| Some(Value::Integer(n.into()));
         match name {
             "JMSMessageID" => self.message_id(),
             "JMSTimestamp" => Some(self.timestamp()),
             "JMSExpiration" => Some(time(self.expiration().unwrap_or(Timestamp::ZERO))),
             "JMSDeliveryTime" => self
-                .entry(ANNOTATIONS, DELIVERY_TIME)
+                .view
+                .annotation(DELIVERY_TIME)
                 .and_then(value_of)
                 .or_else(|| Some(self.timestamp())),
             "JMSPriority" => number(d.priority.get().into()),
-            "JMSDeliveryMode" if self.is_persistent() => Some(string("PERSISTENT")),
-            "JMSDeliveryMode" => Some(string("NON_PERSISTENT")),
-            "JMSRedelivered" => Some(Value::Boolean(backouts > 0)),
-            "JMSXDeliveryCount" => number(backouts.saturating_add(1)),
+            "JMSDeliveryMode" => Some(string(self.view.delivery_mode())),
+            "JMSRedelivered" => Some(Value::Boolean(self.backouts() > 0)),
+            "JMSXDeliveryCount" => number(self.backouts().saturating_add(1)),
             "JMSDestination" => {
-                let to = self.element(PROPERTIES, field::TO).and_then(Item::text);
+                let to = self.view.field(field::TO).and_then(Item::text);
                 to.or_else(|| self.view.text(TOPIC_PROPERTY)).map(string)
             }
             "JMSReplyTo" if !d.reply_to_queue.is_empty() => Some(string(format!(
@@ -60,18 +54,18 @@ impl<'a> JmsFields<'a> {
             ))),
             // An application property of this name proves nothing, so it does not count.
             "JMSXUserID" => {
-                let stated = self.element(PROPERTIES, field::USER_ID);
+                let stated = self.view.field(field::USER_ID);
                 let stated = stated.and_then(|it| str::from_utf8(it.content()).ok());
                 let mut users = stated.into_iter().chain([d.user_identifier.as_str()]);
                 users.find(|it| !it.is_empty()).map(string)
             }
             "JMSXGroupID" => native_id(d.group_id.as_bytes()).map(string),
             "JMSXGroupSeq" if d.is_in_group() => number(d.message_sequence_number),
-            "JMS_AMQP_REPLY_TO_GROUP_ID" => {
-                value_of(self.element(PROPERTIES, field::REPLY_TO_GROUP_ID)?)
-            }
+            "JMS_AMQP_REPLY_TO_GROUP_ID" => value_of(self.view.field(field::REPLY_TO_GROUP_ID)?),
             "JMSCorrelationID" | "JMSType" | "JMSReplyTo" | "JMSXGroupSeq" => None,
-            _ => self.death(name).or_else(|| self.property(name)),
+            // Release 0.2.0 stored the facts of a dead letter that was sent again.
+            _ if name.starts_with(DEAD_LETTER_PREFIX) => self.fact(name),
+            _ => self.fact(name).or_else(|| self.property(name)),
         }
     }
 
@@ -103,8 +97,7 @@ impl<'a> JmsFields<'a> {
 
     fn message_id(&self) -> Option<Value<'a>> {
         match self.view.message_id() {
-            Some(id) if id.starts_with("ID:") => Some(string(id)),
-            Some(id) => Some(string(format!("ID:AMQP_NO_PREFIX:{id}"))),
+            Some(id) => Some(string(jms_message_id(id))),
             None if self.is_native() => {
                 native_id(self.message.descriptor.message_id.as_bytes()).map(string)
             }
@@ -121,36 +114,27 @@ impl<'a> JmsFields<'a> {
 
     fn expiration(&self) -> Option<Timestamp> {
         let now = self.message.now;
+        let told = self.view.expiration(self.dead_letter().as_ref(), now);
         // A message that has outlived its expiry, as on a backout queue, is delivered without one.
-        let stored = self.message.descriptor.expires_at.filter(|at| *at > now)?;
-        match self
-            .element(PROPERTIES, field::EXPIRY_TIME)
-            .and_then(Item::number)
-        {
-            Some(0) => None,
-            Some(ms) if self.view.is_expiry_stale(ms, now) => Some(stored),
-            Some(ms) => Some(Timestamp::from_millis(ms)),
-            None => {
-                let ttl = self.element(HEADER, header::TTL).and_then(Item::number);
-                (self.is_native() || ttl.is_some()).then_some(stored)
-            }
-        }
+        told.filter(|at| *at > now)
     }
 
-    /// A temporary queue stores a durable message as non-persistent.
-    fn is_persistent(&self) -> bool {
-        self.message.descriptor.persistence == Persistence::Persistent
-            || self.element(HEADER, header::DURABLE).and_then(Item::scalar)
-                == Some(Scalar::Boolean(true))
+    fn dead_letter(&self) -> Option<DeadLetter<'a>> {
+        DeadLetter::of(self.message.descriptor, self.header)
     }
 
-    fn death(&self, name: &str) -> Option<Value<'a>> {
-        let death = self.message.descriptor.failure.as_ref()?.current.as_ref()?;
-        match name.strip_prefix(DEAD_LETTER_PREFIX)? {
-            "Reason" => Some(Value::Integer(death.reason.get().into())),
-            "Queue" => Some(string(death.queue.as_str())),
-            "QueueManager" => Some(string(death.queue_manager.as_str())),
-            "Cause" => Some(string(&death.cause)),
+    fn backouts(&self) -> u32 {
+        let count = self.message.backout_count;
+        self.dead_letter()
+            .map_or(count, |dead| dead.backouts_here(count))
+    }
+
+    fn fact(&self, name: &str) -> Option<Value<'a>> {
+        let dead = self.dead_letter()?;
+        match fact(&dead, name) {
+            Some(Scalar::String(text)) => Some(string(text.to_owned())),
+            Some(Scalar::Int(n)) => Some(Value::Integer(n.into())),
+            Some(Scalar::Long(n)) => Some(Value::Integer(n)),
             _ => None,
         }
     }
@@ -159,34 +143,16 @@ impl<'a> JmsFields<'a> {
     fn property(&self, name: &str) -> Option<Value<'a>> {
         if !self.is_native() {
             // One with an ordinary name is a native property, or an edit has removed it.
-            let value = self.entry(APPLICATION, name)?;
+            let value = self.view.application_property(name)?;
             return value_of(value).filter(|_| !is_native_name(name));
         }
         let (_, read) = PROVIDER_PROPERTIES.iter().find(|it| it.0 == name)?;
-        match read(self.message.descriptor) {
+        match read(&without_header(self.message.descriptor, self.header)) {
             Some(PropertyValue::String(text)) => Some(string(text)),
             Some(PropertyValue::Int32(n)) => Some(Value::Integer(n.into())),
             Some(PropertyValue::Boolean(value)) => Some(Value::Boolean(value)),
             _ => None,
         }
-    }
-
-    fn section(&self, (code, name): Section) -> Option<Item<'a>> {
-        let mut rest = self.view.remainder()?;
-        std::iter::from_fn(|| Item::read(&mut rest)?.described())
-            .take(SECTIONS_MAX)
-            .find(|(it, _)| it.number() == Some(code) || it.text() == Some(name))
-            .map(|(_, value)| value)
-    }
-
-    fn element(&self, section: Section, position: usize) -> Option<Item<'a>> {
-        self.section(section)?.elements()?.nth(position)
-    }
-
-    fn entry(&self, section: Section, name: &str) -> Option<Item<'a>> {
-        // An array could announce billions of elements without bytes.
-        let mut entries = self.section(section).filter(|it| it.is_map())?.entries();
-        entries.find_map(|(key, value)| (key.content() == name.as_bytes()).then_some(value))
     }
 }
 

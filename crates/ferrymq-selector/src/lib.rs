@@ -30,17 +30,17 @@ mod value;
 pub use error::{SelectorError, SelectorErrorKind};
 pub use evaluate::Truth;
 pub use like::{LIKE_PART_LENGTH_MAX, LikePattern, PatternProblem};
-pub use message::{MessageFields, PublicationFields};
+pub use message::{MessageFields, PublicationFields, QueuedFields};
 pub use parse::NESTING_MAX;
 
 pub use value::{Fields, Value};
 
 use condition::Condition;
 
-/// The longest selector of a subscription, rule or job, in bytes. `MQ_SELECTOR_LENGTH`. Beyond: 2519.
+/// The longest selector of a rule or job, in bytes. `MQ_SELECTOR_LENGTH`. Beyond: 2519.
 pub const SELECTOR_LENGTH_MAX: usize = 10_240;
 
-/// The longest selector of a get, browse or consumer, in bytes. Beyond: 2519. Camel lists every open request in one.
+/// The longest selector of a get, browse, consumer or subscription, in bytes. Beyond: 2519. Camel lists every open request in one.
 pub const CONSUMER_SELECTOR_LENGTH_MAX: usize = 64 * 1024;
 
 /// A condition over the properties of a message.
@@ -62,7 +62,7 @@ impl Selector {
         parse::parse(text, SELECTOR_LENGTH_MAX).map(|condition| Self { condition })
     }
 
-    /// Parses a selector that is not stored, and may therefore have [`CONSUMER_SELECTOR_LENGTH_MAX`] bytes.
+    /// Parses the selector of a reader or a subscription, which may have [`CONSUMER_SELECTOR_LENGTH_MAX`] bytes.
     ///
     /// # Errors
     /// As [`Selector::parse`].

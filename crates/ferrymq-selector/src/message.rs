@@ -22,12 +22,12 @@ pub struct MessageFields<'a> {
     pub now: Timestamp,
 }
 
-impl Fields for MessageFields<'_> {
-    fn get(&self, name: &str) -> Option<Value<'_>> {
+impl MessageFields<'_> {
+    fn value<'a>(&'a self, header: &'a [u8], name: &str) -> Option<Value<'a>> {
         if let Some(field) = name.strip_prefix("Root.MQMD.") {
             return self.field(field);
         }
-        let jms = || JmsFields::new(*self);
+        let jms = || JmsFields::new(*self, header);
         if name == "JMSCorrelationID"
             && let Some(id) = jms().correlation_id()
         {
@@ -49,9 +49,56 @@ impl Fields for MessageFields<'_> {
             PropertyValue::String(value) => Value::String(Cow::Borrowed(value)),
         })
     }
+}
+
+impl Fields for MessageFields<'_> {
+    fn get(&self, name: &str) -> Option<Value<'_>> {
+        self.value(&[], name)
+    }
 
     fn has_id(&self, name: &str, text: &str) -> Option<bool> {
-        JmsFields::new(*self).has_id(name, text)
+        JmsFields::new(*self, &[]).has_id(name, text)
+    }
+}
+
+/// A message on a queue, with its headers. An MQDLH may be all that is known of a dead letter.
+#[derive(Debug, Clone, Copy)]
+pub struct QueuedFields<'a> {
+    message: MessageFields<'a>,
+    header: &'a [u8],
+}
+
+impl<'a> QueuedFields<'a> {
+    /// `backouts_here` counts its failed deliveries on this queue.
+    #[must_use]
+    pub fn new(
+        descriptor: &'a MessageDescriptor,
+        header: &'a [u8],
+        backouts_here: u32,
+        now: Timestamp,
+    ) -> Self {
+        let message = MessageFields {
+            descriptor,
+            backout_count: descriptor.backouts(backouts_here),
+            now,
+        };
+        Self { message, header }
+    }
+
+    /// The descriptor.
+    #[must_use]
+    pub const fn descriptor(&self) -> &'a MessageDescriptor {
+        self.message.descriptor
+    }
+}
+
+impl Fields for QueuedFields<'_> {
+    fn get(&self, name: &str) -> Option<Value<'_>> {
+        self.message.value(self.header, name)
+    }
+
+    fn has_id(&self, name: &str, text: &str) -> Option<bool> {
+        self.message.has_id(name, text)
     }
 }
 

@@ -168,6 +168,42 @@ impl Refusal {
     }
 }
 
+/// The managed subscription on whose queue a message failed.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub struct Subscriber {
+    /// The subscription's topic string, which may have wildcards.
+    pub topic: String,
+    /// The subscription's name; empty if the application gave it none.
+    pub name: String,
+    /// Whether the subscription outlasts its connection.
+    pub durable: bool,
+    /// The user for whom it is reserved; empty if anybody may resume it.
+    pub owner: String,
+}
+
+impl Subscriber {
+    /// One without an owner.
+    #[must_use]
+    pub const fn new(topic: String, name: String, durable: bool) -> Self {
+        Self {
+            topic,
+            name,
+            durable,
+            owner: String::new(),
+        }
+    }
+
+    /// Bytes of its texts.
+    #[must_use]
+    pub const fn length(&self) -> usize {
+        self.topic
+            .len()
+            .saturating_add(self.name.len())
+            .saturating_add(self.owner.len())
+    }
+}
+
 /// The last removal, restoration or operator's move of a message, and what later ones need. It ends when the message is
 /// dead-lettered again.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -189,6 +225,8 @@ pub struct Intervention {
     pub refusal: Option<Refusal>,
     /// The transmission queue on which [`FailureRecord::current`] happened. A retry goes over it.
     pub transmission_queue: Option<QueueName>,
+    /// The subscription on whose queue [`FailureRecord::current`] happened.
+    pub subscriber: Option<Subscriber>,
 }
 
 impl Intervention {
@@ -208,6 +246,7 @@ impl Intervention {
             .saturating_add(self.replaced.as_ref().map_or(0, String::len))
             .saturating_add(self.undo.as_deref().map_or(0, UndoState::length))
             .saturating_add(self.refusal.as_ref().map_or(0, |it| it.user.len()))
+            .saturating_add(self.subscriber.as_ref().map_or(0, Subscriber::length))
     }
 }
 
@@ -253,15 +292,25 @@ impl FailureRecord {
         has_happened.then_some(done)
     }
 
-    /// Replaces the last intervention. The refusal and the transmission queue stay, because they last as long as the death.
+    /// The subscription on whose queue the current death happened.
+    #[must_use]
+    pub fn subscriber(&self) -> Option<&Subscriber> {
+        self.current.as_ref()?;
+        self.intervention.as_ref()?.subscriber.as_ref()
+    }
+
+    /// Replaces the last intervention. The refusal, the transmission queue and the subscriber stay, because they last as long as the death.
     pub fn set_intervention(&mut self, done: Option<Box<Intervention>>) {
         let previous = core::mem::replace(&mut self.intervention, done);
         if let Some(previous) = previous
-            && (previous.refusal.is_some() || previous.transmission_queue.is_some())
+            && (previous.refusal.is_some()
+                || previous.transmission_queue.is_some()
+                || previous.subscriber.is_some())
         {
             let done = self.intervention.get_or_insert_default();
             done.refusal = previous.refusal;
             done.transmission_queue = previous.transmission_queue;
+            done.subscriber = previous.subscriber;
         }
     }
 

@@ -13,6 +13,7 @@ mod account;
 pub mod amqp;
 mod attribute_value;
 mod cipher_spec;
+mod dead_letter;
 mod descriptor;
 mod distinguished_name;
 mod failure_record;
@@ -31,6 +32,7 @@ mod queue_name;
 mod reason;
 mod reason_pages;
 pub mod rfh2;
+mod temporary_name;
 mod time;
 mod topic;
 mod trigger_message;
@@ -39,6 +41,7 @@ mod write_set;
 pub use account::{AccountEntry, AccountReason};
 pub use attribute_value::AttributeValue;
 pub use cipher_spec::{CipherSpec, CipherSpecError};
+pub use dead_letter::DeadLetter;
 pub use descriptor::{
     ApplicationType, MessageDescriptor, MessageType, Persistence, Priority, ReportOptions,
     RequestedReport,
@@ -46,7 +49,8 @@ pub use descriptor::{
 pub use distinguished_name::{DistinguishedName, DnAttribute, DnAttributeType};
 pub use failure_record::{
     CAUSE_LENGTH_MAX, DEATHS_KEPT_MAX, Death, FailureRecord, HOPS_MAX, Intervention,
-    LAST_CONSUMER_LENGTH_MAX, PastDeaths, Refusal, Rejection, Removal, Sent, UndoState, cause_kept,
+    LAST_CONSUMER_LENGTH_MAX, PastDeaths, Refusal, Rejection, Removal, Sent, Subscriber, UndoState,
+    cause_kept,
 };
 pub use glob::Glob;
 pub use header::{DeadLetterHeader, HeaderError, TransmissionHeader};
@@ -70,6 +74,7 @@ pub use properties::{
 };
 pub use queue_name::QueueName;
 pub use reason::{CompletionCode, ReasonCode};
+pub use temporary_name::TemporaryName;
 pub use time::Timestamp;
 pub use topic::{
     ANY_LEVEL, ANY_LEVELS, TOPIC_LEVELS_MAX, TOPIC_STRING_LENGTH_MAX, TopicString,

@@ -158,6 +158,12 @@ impl QueueName {
         self.adapted.is_some()
     }
 
+    /// Whether this is another name than `stored`, a queue's name that it equals, and only has the same hash.
+    #[must_use]
+    pub fn collides_with(&self, stored: &Self) -> bool {
+        self.has_two_forms() && self.text != stored.text && stored.has_two_forms()
+    }
+
     /// If this looks like the adapted form of an unknown name: the start of that name, with `_` for the characters that MQ refuses.
     #[must_use]
     pub fn stem(&self) -> Option<&str> {

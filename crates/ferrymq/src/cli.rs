@@ -517,7 +517,7 @@ pub(crate) struct GetArgs {
     /// How long to wait for each message
     #[arg(long, value_name = "DURATION", default_value = "0", value_parser = parse::duration)]
     pub(crate) wait: Duration,
-    /// Only the message with this id
+    /// Only the message with this id or JMSMessageID
     #[arg(long, value_name = "HEX", value_parser = parse_wanted_id)]
     pub(crate) id: Option<Bytes>,
     /// Only messages with this correlation id
@@ -560,7 +560,7 @@ pub(crate) struct BrowseArgs {
     /// Write each body as one line. A newline inside a body is written as \n, with a warning
     #[arg(long, conflicts_with = "hex")]
     pub(crate) lines: bool,
-    /// Only the message with this id
+    /// Only the message with this id or JMSMessageID
     #[arg(long, value_name = "HEX", value_parser = parse_wanted_id)]
     pub(crate) id: Option<Bytes>,
     /// Only messages with this correlation id

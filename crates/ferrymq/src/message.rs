@@ -18,6 +18,7 @@ const PREVIEW_CHARACTERS: usize = 60;
 #[derive(Debug, Serialize)]
 pub(crate) struct MessageDocument<'a> {
     pub(crate) message_id: String,
+    pub(crate) jms_message_id: Option<String>,
     correl_id: String,
     queue: &'a str,
     qmgr: Option<&'a str>,
@@ -117,6 +118,9 @@ pub(crate) struct DeadLetter {
     pub(crate) mqrc: u32,
     pub(crate) origin_queue: String,
     pub(crate) origin_qmgr: String,
+    pub(crate) origin_topic: Option<String>,
+    pub(crate) origin_subscription: Option<String>,
+    pub(crate) original_expiry: Option<String>,
     channel: Option<String>,
     pub(crate) time: Option<String>,
     attempts: Option<u32>,
@@ -148,6 +152,9 @@ impl DeadLetter {
             mqrc: death.reason,
             origin_queue: death.queue.clone(),
             origin_qmgr: death.queue_manager.clone(),
+            origin_topic: message.origin_topic.clone(),
+            origin_subscription: message.origin_subscription.clone(),
+            original_expiry: message.original_expiry.map(|at| at.to_string()),
             channel: death.by.strip_prefix("channel ").and_then(recorded),
             time: time.map(|time| time.to_string()),
             attempts: record.map(|_| death.failed),
@@ -206,6 +213,7 @@ impl<'a> MessageDocument<'a> {
         });
         Self {
             message_id: message.id(),
+            jms_message_id: message.jms_id(),
             correl_id: id_text(&descriptor.correlation_id),
             queue: place.queue,
             qmgr: place.queue_manager,

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use ferrymq_message::{InvalidValue, parse_id};
 use ferrymq_qmgr::config::{ByteSize, Interval};
+use ferrymq_types::amqp::DEAD_LETTER_PREFIX;
 use ferrymq_types::{MessageId, QueueManagerName, QueueName, ReasonCode, Timestamp};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
@@ -63,7 +64,35 @@ pub(crate) fn name<T: FromStr<Err: fmt::Display>>(text: &str) -> Result<T, Strin
     text.parse().map_err(|error: T::Err| error.to_string())
 }
 
-/// A message id in hexadecimal digits.
+/// Where dead letters failed.
+#[derive(Debug, Clone)]
+pub(crate) enum Origin {
+    Queue(QueueName),
+    /// The selector for a topic, a subscription, or both.
+    Subscriber(String),
+}
+
+/// A queue name, or a subscriber as `dlq groups` prints it.
+pub(crate) fn origin(text: &str) -> Result<Origin, String> {
+    let is = |fact: &str, value: &str| {
+        format!(
+            "{DEAD_LETTER_PREFIX}{fact} = '{}'",
+            value.replace('\'', "''")
+        )
+    };
+    Ok(Origin::Subscriber(match text.split_once(' ') {
+        Some(("topic", rest)) => match rest.split_once(", subscription ") {
+            Some((topic, name)) => {
+                format!("{} AND {}", is("Topic", topic), is("Subscription", name))
+            }
+            None => is("Topic", rest),
+        },
+        Some(("subscription", name)) => is("Subscription", name),
+        _ => return name(text).map(Origin::Queue),
+    }))
+}
+
+/// A message id in hexadecimal digits, or a `JMSMessageID`.
 pub(crate) fn message_id(text: &str) -> Result<MessageId, InvalidValue> {
     Ok(MessageId::from_slice(&parse_id(text)?).unwrap_or_default())
 }

@@ -10,7 +10,7 @@ PATIENCE = 60
 URL = os.environ["AMQP_URL"]
 
 
-def connect() -> BlockingConnection:
+def connect(url: str = URL) -> BlockingConnection:
     options = {}
     if ca := os.environ.get("AMQP_CA"):
         domain = options["ssl_domain"] = SSLDomain(SSLDomain.MODE_CLIENT)
@@ -21,7 +21,7 @@ def connect() -> BlockingConnection:
             domain.set_credentials(certificate, os.environ["AMQP_KEY"], None)
     if user := os.environ.get("AMQP_USER"):
         options |= {"user": user, "password": os.environ["AMQP_PASSWORD"]}
-    return BlockingConnection(URL, timeout=PATIENCE, **options)
+    return BlockingConnection(url, timeout=PATIENCE, **options)
 
 
 def ferrymq(*arguments: str) -> str:

@@ -1,7 +1,7 @@
 """Link features as Proton asks for them, without the capabilities that JMS adds."""
 
 import pytest
-from proton import Delivery, Event, Message
+from proton import Delivery, Event, Link, Message
 from proton.handlers import MessagingHandler, TransactionHandler
 from proton.reactor import AtMostOnce, Container, Copy, Selector
 from proton.utils import BlockingConnection, LinkDetached
@@ -25,6 +25,27 @@ def test_presettled_messages_are_browsed_and_selected(
     assert [browser.next()[1].body for _ in range(2)] == [0, 1]
     assert Inbox(connection, queue, name="selector", options=Selector("n = 1")).drain() == [1]
     assert Inbox(connection, queue).drain() == [0]
+
+
+class SmallAtMostOnce(AtMostOnce):
+    def apply(self, link: Link) -> None:
+        super().apply(link)
+        link.max_message_size = 1000
+
+
+def test_a_message_that_is_too_long_for_a_presettled_receiver_stays_with_those_behind_it(
+    connection: BlockingConnection, queue: str
+) -> None:
+    bodies = ["a", "b", "long" * 500, "c"]
+    sender = connection.create_sender(queue)
+    for body in bodies:
+        sender.send(Message(body))
+    inbox = Inbox(connection, queue, name="small", options=SmallAtMostOnce())
+    inbox.receiver.flow(len(bodies))
+    assert [inbox.next()[1].body for _ in range(2)] == bodies[:2]
+    connection.wait(lambda: inbox.receiver.remote_condition)
+    assert "max-message-size" in inbox.receiver.remote_condition.description
+    assert Inbox(connection, queue).drain() == bodies[2:]
 
 
 def test_an_anonymous_sender_reaches_a_dynamic_receiver(connection: BlockingConnection) -> None:

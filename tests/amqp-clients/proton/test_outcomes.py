@@ -52,16 +52,25 @@ def test_a_rejection_dead_letters_with_the_error_as_its_cause(
     assert properties["JMS_FerryMQ_DeadLetterQueue"] == queue
 
 
-def test_a_rejection_on_a_dead_letter_queue_does_not_return_to_its_link(
+def test_a_rejection_on_a_dead_letter_queue_waits_and_can_be_moved(
     connection: BlockingConnection, queue: str
 ) -> None:
     mqsc(f"DEFINE QLOCAL({queue}.DLQ) USAGE(DLQ)")
+    mqsc(f"DEFINE REDELIVERY('{queue}.DLQ') INITDELAY(3600000) MAXDELAY(3600000)")
     send(connection, f"{queue}.DLQ", "a", "b")
     inbox = Inbox(connection, f"{queue}.DLQ")
     settle(inbox.next()[0], Delivery.MODIFIED, failed=True, undeliverable=True)
     assert inbox.drain() == ["b"]
-    inbox.receiver.close()
-    assert Inbox(connection, f"{queue}.DLQ").drain() == ["a", "b"]
+    ferrymq("dlq", "move", f"{queue}.DLQ", queue, "--first", "1", "--yes")
+    assert "CURDEPTH(1)" in ferrymq("mqsc", "-e", f"DISPLAY QLOCAL({queue}) CURDEPTH")
+
+
+def test_a_rejected_dead_letter_is_not_left_locked(
+    connection: BlockingConnection, queue: str
+) -> None:
+    mqsc(f"DEFINE QLOCAL({queue}.DLQ) USAGE(DLQ)")
+    send(connection, f"{queue}.DLQ", "a")
+    assert delivery_counts(Inbox(connection, f"{queue}.DLQ"), 2, Delivery.REJECTED) == [0, 1]
 
 
 def test_undeliverable_here_dead_letters_at_once(

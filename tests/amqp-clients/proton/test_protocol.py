@@ -22,6 +22,13 @@ def composite(code: int, *fields: object) -> Described:
     return Described(ulong(code), [uint(it) if type(it) is int else it for it in fields])
 
 
+def encode(code: int, *fields: object, payload: bytes = b"") -> bytes:
+    data = Data()
+    data.put_object(composite(code, *fields))
+    body: bytes = data.encode() + payload
+    return struct.pack(">IBBH", len(body) + 8, 2, 0, 0) + body
+
+
 class Peer:
     def __init__(self, stream: socket.socket) -> None:
         self._stream, self._input = stream, stream.makefile("rb")
@@ -32,17 +39,17 @@ class Peer:
         self.begin()
 
     def send(self, code: int, *fields: object, payload: bytes = b"") -> None:
-        data = Data()
-        data.put_object(composite(code, *fields))
-        body = data.encode() + payload
-        self._stream.sendall(struct.pack(">IBBH", len(body) + 8, 2, 0, 0) + body)
+        self._stream.sendall(encode(code, *fields, payload=payload))
+
+    def _read(self) -> bytes:
+        (size,) = struct.unpack(">I4x", self._input.read(8))
+        return self._input.read(size - 8)
 
     def expect(self, code: int) -> Any:
         """The fields of the next frame, which must be of this kind."""
-        (size,) = struct.unpack(">I4x", self._input.read(8))
         # Decoded binaries point into it, so it must outlive this call.
         data = self._decoded = Data()
-        data.decode(self._input.read(size - 8))
+        data.decode(self._read())
         frame = data.get_object()
         if frame.descriptor == OPEN:
             return self.expect(code)
@@ -62,6 +69,16 @@ class Peer:
     def consumer(self, handle: int, queue: str, mode: str = "move") -> None:
         source = composite(SOURCE, queue, *[None] * 5, symbol(mode))
         self.send(ATTACH, f"c{handle}", handle, True, None, None, source)
+
+    def waiting_consumers(self, handles: range, queue: str, mode: str) -> None:
+        """Attaches consumers with credit. The codec is too slow to run for each of them."""
+        mark, source = 0x7ABCDEF0, composite(SOURCE, queue, *[None] * 5, symbol(mode))
+        frames = encode(ATTACH, "many", mark, True, None, None, source)
+        frames += encode(FLOW, 0, 100, self._deliveries, 100, mark, 0, 1)
+        parts = frames.split(struct.pack(">I", mark))
+        self._stream.sendall(b"".join(struct.pack(">I", it).join(parts) for it in handles))
+        for _ in handles:
+            assert queue.encode() in self._read(), "the attach has no source"
 
     def credit(self, handle: int) -> None:
         self.send(FLOW, 0, 100, self._deliveries, 100, handle, 0, 1)
@@ -138,12 +155,8 @@ def test_a_put_has_its_outcome_before_its_commit(peer: Peer, queue: str) -> None
 
 
 def test_a_connection_works_at_its_limits_of_consumers_and_browsers(peer: Peer, queue: str) -> None:
-    for mode, handles in [("move", range(1000)), ("copy", range(2000, 2192))]:
-        for handle in handles:
-            peer.consumer(handle, queue, mode)
-            peer.credit(handle)
-        for _ in handles:
-            assert peer.expect(ATTACH)[5] is not None
+    for mode, handles in [("move", range(1000)), ("copy", range(1500, 2500))]:
+        peer.waiting_consumers(handles, queue, mode)
         peer.consumer(handles.stop, queue, mode)
         assert peer.expect(ATTACH)[5] is None
         assert f"has {len(handles)} " in peer.error(DETACH)[1]

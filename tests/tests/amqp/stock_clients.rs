@@ -65,7 +65,14 @@ async fn jms_uses_queues_topics_and_temporary_destinations() {
 
 #[tokio::test]
 async fn the_queue_manager_decides_on_redelivery_to_jms() {
-    let cases = ["Transactions", "Acknowledgements", "Redelivery", "Groups"];
+    let cases = [
+        "Transactions",
+        "Acknowledgements",
+        "Redelivery",
+        "DeadLetterListeners",
+        "Groups",
+        "Reconnects",
+    ];
     run(Library::Jms, &cases).await;
 }
 
@@ -73,6 +80,7 @@ async fn the_queue_manager_decides_on_redelivery_to_jms() {
 async fn a_jms_message_is_the_same_everywhere() {
     let cases = [
         "Messages",
+        "DeadLetterFacts",
         "NativeInterfaces",
         "OtherBrokers",
         "RemoteQueues",
@@ -119,7 +127,12 @@ async fn proton_settles_deliveries_and_gets_every_section_back() {
 
 #[tokio::test]
 async fn automatic_queues_do_not_escape_profiles_by_their_adapted_names() {
-    run(Library::Proton, &["test_automatic_names.py"]).await;
+    if let Some(proton) = StockClient::find(Library::Proton) {
+        let nodes = start(1, "").await;
+        nodes.expect_logged(&["AMQ8077W"]);
+        proton.run_cases(&Endpoint::of(&nodes, 1), &["test_automatic_names.py"]);
+        nodes.wait_logged(1, "only the adapted name is known").await;
+    }
 }
 
 #[tokio::test]

@@ -160,8 +160,14 @@ async fn what_is_on_a_dead_letter_queue_stays_there() {
     let session = client.session().await.expect("session");
     client.put(put_to("A", "x")).await.expect("put");
     fail_next(&session, "A").await;
+    let short = "DEFINE REDELIVERY('DLQ.>') INITDELAY(1) REDELAY(1)";
+    nodes.define(1, short).await;
     for _ in 0..50 {
         assert_eq!(fail_next(&session, "DLQ.A").await, "x");
+        until("it is due again", async || {
+            !browse(&client, "DLQ.A").await.is_empty()
+        })
+        .await;
     }
     let dead = browse(&client, "DLQ.A").await;
     let counts = dead

@@ -71,6 +71,12 @@ fn the_effective_policy_honours_bothresh_and_names_the_target() {
         &node.mqsc("DEFINE DLQRULE(KEEP) ORIGQ('PAY.>')"),
         "no name can match PAY.>",
     );
+    assert_has(
+        &node.mqsc("DEFINE QLOCAL(FAILED) DLQSVC(YES)"),
+        "add USAGE(BACKOUT)",
+    );
+    let answer = node.mqsc("ALTER QLOCAL(FAILED) USAGE(BACKOUT)");
+    assert!(!answer.contains("FMQ8301W"), "{answer}");
     let findings = text(&node.home.run(&node.arguments("config check")).stdout);
     for part in ["FWDQ NOSUCH", "longer than 255"] {
         assert_has(&findings, part);

@@ -86,4 +86,7 @@ fn a_subscription_has_the_policy_of_its_topic_and_a_queue_of_its_name() {
     node.run(&format!("get {queue} --rollback"));
     node.run("dlq retry BAD.SUB.BILLING --all");
     assert_eq!(node.depth(queue), 1);
+    node.mqsc("ALTER QMGR SUBDLQ(TOPIC)");
+    node.run(&format!("get {queue} --rollback"));
+    node.run("dlq retry BAD.prices/eu --all");
 }

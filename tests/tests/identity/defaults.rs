@@ -42,6 +42,9 @@ async fn regression_init_closes_queues_of_failed_messages_and_keeps_administrato
         }
     }
 
+    let error = cli_error(&nodes, &format!("get AMQ.OTHERS {app}"));
+    assert!(error.contains("2035"), "{error}");
+
     add_user(&nodes, "alice --role administrator");
     let error = cli_error(
         &nodes,

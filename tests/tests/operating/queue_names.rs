@@ -41,8 +41,16 @@ fn queues_of_the_last_release_answer_to_both_names() {
         has 'old 0' ferrymq get DLQ.order-events
         ferrymq dlq retry DLQ.$events --all --yes
 
+        # Until an operator names the long queue, any ending could be its own.
+        ferrymq mqsc -e "SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) GROUP('staff') AUTHADD(GET)" \
+            -e "SET AUTHREC PROFILE('**.secret') OBJTYPE(QUEUE) GROUP('staff') AUTHADD(NONE)"
+        for name in $long $adapted; do
+            has "$name: NONE" ferrymq auth explain app $name --group staff
+        done
+
         ferrymq mqsc -e "ALTER QLOCAL('order-events') MAXDEPTH(77)"
         name_long_queue
+        has "$long: GET" ferrymq auth explain app $long --group staff
         kill $! && wait
         start
         has 'MAXDEPTH(77)' ferrymq mqsc -e "DISPLAY QLOCAL('$events') MAXDEPTH"

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use ferrymq_client::{Client, ConsumeMode, wire};
+use ferrymq_tests::amqp::{Endpoint, Library, StockClient};
 use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes, PATIENCE, private_address};
 use ferrymq_tests::command_line::http_get;
 use ferrymq_tests::traffic::{
@@ -16,6 +17,8 @@ async fn cluster(definitions: &[&str]) -> (Nodes, SocketAddr) {
     let mut nodes = Nodes::prepare(3, true).await.with_elections();
     let metrics = private_address();
     nodes.configure(1, "listen", &format!("metrics = \"{metrics}\""));
+    nodes.listen_amqp(1);
+    nodes.listen_amqp(2);
     nodes.start_all().await;
     for node in nodes.numbers() {
         let tls = "SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER";
@@ -64,6 +67,7 @@ async fn a_consumer_on_one_member_gets_the_messages_of_all() {
         "DEFINE QLOCAL(ORDERS) MAXDEPTH(120)",
         "DEFINE QLOCAL(COLOURS)",
         "DEFINE QLOCAL(REPLIES)",
+        "DEFINE CHANNEL(AMQP) CHLTYPE(AMQP)",
         "DEFINE QLOCAL(CANARY)",
         "DEFINE REDELIVERY('CANARY') MAXFAIL(1) DLQMODE(INDIVIDUAL)",
         "DEFINE QLOCAL(RETRIED)",
@@ -78,6 +82,12 @@ async fn a_consumer_on_one_member_gets_the_messages_of_all() {
     backlogs_move_and_bound_messages_stay(&nodes, &clients).await;
     a_selector_finds_its_messages(&nodes, &clients).await;
     a_reply_finds_its_requester(&clients).await;
+    if let Some(proton) = StockClient::find(Library::Proton) {
+        let mut endpoint = Endpoint::of(&nodes, 1);
+        let second = Endpoint::of(&nodes, 2).url.into();
+        endpoint.environment.push(("QM2_AMQP_URL", second));
+        proton.run_cases(&endpoint, &["test_members.py"]);
+    }
     a_message_keeps_its_descriptor_and_history(&nodes, &clients).await;
     a_canary_job_stops_when_its_batch_has_moved(&nodes, &clients).await;
 

@@ -35,6 +35,7 @@ const ADMIN: Ordered = Ordered {
 
 const ADMIN_ORDER: &[&str] = &[
     // Shared types, and calls to the node.
+    "schema",
     "runtime",
     "error",
     "secret",

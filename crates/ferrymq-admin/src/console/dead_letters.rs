@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use ferrymq_deadletter::cause_label;
-use ferrymq_proto::admin_v1 as pb;
+use ferrymq_message::origin_text;
 use ferrymq_types::ReasonCode;
 
 use super::params::{Params, queue_url};
@@ -13,6 +13,7 @@ use super::{Page, Visit, coverage, operations, overview, queue};
 use crate::error::Result;
 use crate::listing::REMOVED_QUEUE;
 use crate::monitor::{Metric, Snapshot};
+use crate::schema::admin::v1 as pb;
 
 /// A failure within the last minute suggests that its cause is not fixed yet.
 pub(super) fn is_still_failing(group: &pb::DeadGroup) -> bool {
@@ -67,9 +68,15 @@ async fn list(visit: &Visit, kind: Option<&str>, noun: &str, advice: &str) -> Re
                     .queue(&group.queue)
                     .is_some_and(|queue| queue.kind == kind)
             }) && (search.is_empty()
-                || [&group.queue, &group.origin_queue, cause(group)]
-                    .iter()
-                    .any(|text| text.to_lowercase().contains(&search))
+                || [
+                    &group.queue,
+                    &group.origin_queue,
+                    &group.origin_topic,
+                    &group.origin_subscription,
+                    cause(group),
+                ]
+                .iter()
+                .any(|text| text.to_lowercase().contains(&search))
                 || may_contain(group, &search))
         });
         groups.extend(matching.map(|group| (qmgr, group)));
@@ -166,7 +173,8 @@ pub(super) fn merged<'a>(
         // Outside a uniform cluster, the origin's queue manager tells groups apart too.
         let origin = cluster.is_none().then_some(&group.origin_queue_manager);
         let cause = (group.reason, group.cause_hash);
-        let key = (place, &group.queue, &group.origin_queue, origin, cause);
+        let source = (&group.origin_queue, origin_name(group));
+        let key = (place, &group.queue, source, origin, cause);
         let merged = all.entry(key).or_insert_with(|| Merged {
             place,
             total: pb::DeadGroup {
@@ -253,8 +261,16 @@ pub(super) fn cause_or_meaning(cause: &str, reason: u32) -> &str {
     }
 }
 
+fn origin_name(group: &pb::DeadGroup) -> String {
+    origin_text(
+        &group.origin_queue,
+        Some(&group.origin_topic),
+        Some(&group.origin_subscription),
+    )
+}
+
 fn origin(place: &str, group: &pb::DeadGroup) -> Html {
-    Html::from(&group.origin_queue) + ui::detail(format!("{place} · {}", group.queue))
+    Html::from(origin_name(group)) + ui::detail(format!("{place} · {}", group.queue))
 }
 
 fn last_failure(group: &pb::DeadGroup) -> Html {

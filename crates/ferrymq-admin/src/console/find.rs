@@ -32,7 +32,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
         .button("Find", "");
     let results = match visit.params.get("id").map(correlation::parse) {
         None => ui::note(
-            "Searches all queue managers. An id is 48 hexadecimal digits; a correlation id can also be text.",
+            "Searches all queue managers. An id is 48 hexadecimal digits or a JMSMessageID; a correlation id can also be text.",
         ),
         Some(Err(error)) => ui::error_notice(&error),
         Some(Ok(id)) => results(&visit, &id).await,

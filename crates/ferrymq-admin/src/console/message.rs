@@ -82,7 +82,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
     let body = neighbours(&visit, message.position)
         + states::replacement(&queued)
         + state
-        + message.death.as_ref().map(failure)
+        + message.death.as_ref().map(|death| failure(&message, death))
         + destination
         + ui::columns(ui::tag("div", "stack", left) + ui::tag("div", "stack", right));
     let title = if message.death.is_some() {
@@ -125,8 +125,12 @@ fn actions(visit: &Visit, queued: &Queued) -> Html {
         + operations::offered(visit, &place.with("id", message.id()), offer, "")
 }
 
-fn failure(death: &v1::Death) -> Html {
-    let place = format!("Failed on {} at {} · ", death.queue, death.queue_manager);
+fn failure(message: &Message, death: &v1::Death) -> Html {
+    let place = format!(
+        "Failed on {} at {} · ",
+        message.origin(),
+        death.queue_manager
+    );
     ui::notice(
         Tone::Bad,
         cause::full(dead_letters::cause_or_meaning(&death.cause, death.reason))
@@ -140,7 +144,14 @@ fn history(visit: &Visit, message: &Message, record: &v1::FailureRecord) -> Html
     let death = message.death.clone().unwrap_or_default();
     let ruling = message.ruling.clone().unwrap_or_default();
     let facts = ui::facts(labelled![
-        ("Failed deliveries", record.total_failed),
+        (
+            "Failed deliveries",
+            message
+                .descriptor
+                .failure
+                .as_ref()
+                .map(|it| it.total_failed)
+        ),
         ("Last consumer", death.last_consumer),
         ("Dead-lettered by", death.by),
         (
@@ -193,6 +204,7 @@ fn descriptor(message: &Message) -> Html {
     let is_grouped = descriptor.group_id.iter().any(|byte| *byte != 0);
     ui::facts(labelled![
         ("Message id", ui::mono(&message.id())),
+        ("JMS message id", message.jms_id().as_deref().map(ui::mono)),
         ("Correlation id", correlation::show(message)),
         (
             "Group",
@@ -223,6 +235,10 @@ fn descriptor(message: &Message) -> Html {
                 "Expires in"
             },
             message.expiry_ms().map(format::duration)
+        ),
+        (
+            "Original expiry",
+            message.original_expiry.map(|at| ui::time(at.as_millis()))
         ),
         ("Backout count", descriptor.backout_count),
         ("Reply queue", &descriptor.reply_to_queue),

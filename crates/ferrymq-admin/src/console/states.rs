@@ -52,7 +52,8 @@ pub(super) fn failure(queued: &Queued) -> Html {
     let message = &queued.message;
     if let Some(death) = &message.death {
         let text = dead_letters::cause_or_meaning(&death.cause, death.reason);
-        return Html::from(cause::headline(text, 90)) + ui::detail(format!("on {}", death.queue));
+        return Html::from(cause::headline(text, 90))
+            + ui::detail(format!("on {}", message.origin()));
     }
     let backouts = message.descriptor.backout_count;
     Html::from(cause::headline(&queued.last_cause, 90))

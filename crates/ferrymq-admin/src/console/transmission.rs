@@ -33,6 +33,11 @@ pub(super) fn unwrap(outer: &Message) -> (Message, Option<String>) {
         ..Default::default()
     });
     inner.death = outer.death.clone().or(inner.death);
+    inner.origin_topic.clone_from(&outer.origin_topic);
+    inner
+        .origin_subscription
+        .clone_from(&outer.origin_subscription);
+    inner.original_expiry = outer.original_expiry;
     let destination = match header.remote_queue_manager.as_str() {
         "" => header.remote_queue,
         qmgr => format!("{} at {qmgr}", header.remote_queue),

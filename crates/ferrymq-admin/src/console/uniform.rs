@@ -1,12 +1,11 @@
 //! A queue of a uniform cluster: its totals, its instances and its dead letters.
 
-use ferrymq_proto::admin_v1 as pb;
-
 use super::params::{queue_url, url};
 use super::ui::{self, Html, Table, Tone, cells, format, labelled};
 use super::{Page, Visit, dead_letters, queues};
 use crate::error::{Error, Result};
 use crate::monitor::Rates;
+use crate::schema::admin::v1 as pb;
 
 /// The instances of a queue on the members that answer.
 #[derive(Debug)]

@@ -3,13 +3,12 @@
 use std::cmp::Reverse;
 use std::time::Instant;
 
-use ferrymq_proto::admin_v1 as pb;
-
 use super::holds::{self, Hold};
 use crate::client::{Client, call};
 use crate::error::Result;
 use crate::listing::REMOVED_QUEUE;
 use crate::runtime::now_ms;
+use crate::schema::admin::v1 as pb;
 
 /// Messages per second since the previous sample.
 #[derive(Debug, Clone, Copy, Default)]

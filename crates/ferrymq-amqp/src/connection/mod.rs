@@ -225,12 +225,21 @@ impl Connection {
             (Command::Send { link, tag, payload }, Phase::Open) => {
                 sessions.of(link)?.send(link, tag, payload, shared)?;
             }
+            (Command::Probe { link, tag }, Phase::Open) => {
+                sessions.of(link)?.probe(link, tag, shared)?
+            }
             (Command::Drained(link), _) => sessions.of(link)?.drained(link, shared)?,
             (Command::Settle { receipt, outcome }, _) => sessions.settle(&receipt, outcome, shared),
             (Command::Detach { link, error }, _) => {
                 sessions.of(link)?.detach(link, error, shared)?
             }
-            (Command::Authenticate(_) | Command::Open { .. } | Command::Send { .. }, _) => {
+            (
+                Command::Authenticate(_)
+                | Command::Open { .. }
+                | Command::Send { .. }
+                | Command::Probe { .. },
+                _,
+            ) => {
                 return Err(CommandError::Unexpected);
             }
         }

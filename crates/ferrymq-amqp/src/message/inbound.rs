@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use ferrymq_types::amqp::Id;
+use ferrymq_types::amqp::{DEAD_LETTER_PREFIX, Id, copied_aliases};
 use ferrymq_types::{
     CorrelationId, MessageDescriptor, MessageId, MessageType, PROPERTIES_LENGTH_MAX, Persistence,
     Priority, Properties, Property, PropertyValue, QueueManagerName, QueueName, ReasonCode,
@@ -180,10 +180,16 @@ fn properties(
         });
         encode::list(Section::Properties, &kept, &mut remainder);
     }
+    let mut copied = None;
     if let Some(application) = parts.application {
         let mut kept = Vec::new();
         for (key, value) in application.value.entries() {
             if key.content() == vendor::DELAY.as_bytes() {
+                continue;
+            }
+            // A dead letter that is sent again is a live message.
+            if key.content().starts_with(DEAD_LETTER_PREFIX.as_bytes()) {
+                copied = Some(application.value);
                 continue;
             }
             let property = to_property(key, value);
@@ -204,6 +210,15 @@ fn properties(
         REMAINDER_PROPERTY,
         PropertyValue::Bytes(remainder.into_boxed_slice().into()),
     );
+    if let Some(sent) = copied {
+        let aliases = copied_aliases(|name| {
+            let (_, value) = sent
+                .entries()
+                .find(|it| it.0.content() == name.as_bytes())?;
+            value.scalar()
+        });
+        native.retain(|it| !aliases.contains(&it.name.as_str()));
+    }
     Properties::new(native)
 }
 

@@ -1,12 +1,15 @@
 //! From a stored message to an AMQP message.
 
+use std::borrow::Cow;
+
 use bytes::Bytes;
 
 use ferrymq_types::amqp::{
-    DEAD_LETTER_PREFIX, Id, JmsView, PROVIDER_PROPERTIES, is_application_name,
+    DEAD_LETTER_PREFIX, Id, JmsView, PROVIDER_PROPERTIES, fact, fact_names, is_application_name,
+    without_header,
 };
 use ferrymq_types::{
-    DeadLetterHeader, Message, MessageDescriptor, PRIORITY_MAX, Persistence, Timestamp,
+    DeadLetter, DeadLetterHeader, Message, MessageDescriptor, PRIORITY_MAX, Persistence, Timestamp,
 };
 
 use super::encode::{self, Field};
@@ -26,7 +29,7 @@ const TEXT_MESSAGE: i8 = 5;
 pub struct Delivery<'a> {
     /// The queue manager that the consumer is connected to.
     pub queue_manager: &'a str,
-    /// Failed deliveries so far. `JMSXDeliveryCount` is one more.
+    /// Failed deliveries so far. `JMSXDeliveryCount` is one more, but a dead letter counts only those on its present queue.
     pub backout_count: u32,
     /// The time of day.
     pub now: Timestamp,
@@ -36,6 +39,8 @@ pub struct Delivery<'a> {
     pub topic: Option<&'a str>,
     /// The request's id, in the notation of `jms.Cid`, that a native reply's `CorrelId` was made from.
     pub correlation_id: Option<&'a str>,
+    /// The reply address names its queue manager even if that is the consumer's.
+    pub qualifies_reply_to: bool,
 }
 
 impl<'a> Delivery<'a> {
@@ -49,6 +54,7 @@ impl<'a> Delivery<'a> {
             is_jms: false,
             topic: None,
             correlation_id: None,
+            qualifies_reply_to: false,
         }
     }
 }
@@ -56,22 +62,22 @@ impl<'a> Delivery<'a> {
 /// Converts a stored message. Its data is not copied.
 ///
 /// A message that was not put as AMQP becomes a TextMessage if it is `MQSTR` in UTF-8, so convert other character sets first.
-/// Any other becomes a BytesMessage. A dead letter loses its `MQDLH`, and has the properties `JMS_FerryMQ_DeadLetterReason`,
-/// `...Queue`, `...QueueManager` and, if it is known, `...Cause`.
+/// Any other becomes a BytesMessage. A dead letter loses its `MQDLH` and its expiry, and has its facts as the properties
+/// `JMS_FerryMQ_DeadLetter*`.
 #[must_use]
 pub fn to_amqp(message: &Message, delivery: &Delivery<'_>) -> Payload {
-    let descriptor = &message.descriptor;
-    let (dead_letter, data) = without_dead_letter_header(message);
-    let (format, character_set) = match &dead_letter {
-        Some(it) => (it.format.as_str(), it.coded_character_set_id),
-        None => (
-            descriptor.format.as_str(),
-            descriptor.coded_character_set_id,
-        ),
+    let dead = message.dead_letter();
+    let inner = without_header(&message.descriptor, message.front());
+    let data = match &inner {
+        Cow::Borrowed(_) => message.data(),
+        Cow::Owned(_) if message.header.len() == DeadLetterHeader::LENGTH => message.body.clone(),
+        Cow::Owned(_) => message.data().slice(DeadLetterHeader::LENGTH..),
     };
+    let descriptor: &MessageDescriptor = &inner;
+    let format = descriptor.format.as_str();
     let view = JmsView::new(descriptor);
     let is_text = format == MessageDescriptor::FORMAT_STRING
-        && character_set == MessageDescriptor::CCSID_UTF8
+        && descriptor.coded_character_set_id == MessageDescriptor::CCSID_UTF8
         && !view.is_bytes_message()
         && str::from_utf8(&data).is_ok();
     let is_encoded =
@@ -81,6 +87,7 @@ pub fn to_amqp(message: &Message, delivery: &Delivery<'_>) -> Payload {
         descriptor,
         view,
         delivery,
+        dead: dead.as_ref(),
         is_native: remainder.is_none(),
         remainder: remainder.unwrap_or_default(),
     };
@@ -90,7 +97,7 @@ pub fn to_amqp(message: &Message, delivery: &Delivery<'_>) -> Payload {
     let jms_type = if is_text { TEXT_MESSAGE } else { BYTES_MESSAGE };
     source.annotations((!is_encoded).then_some(jms_type), &mut head);
     source.properties(&mut head);
-    source.application_properties(dead_letter.as_ref(), &mut head);
+    source.application_properties(&mut head);
     if is_text {
         encode::body_prefix(Section::Value, encode::STRING, data.len(), &mut head);
     } else if !is_encoded {
@@ -106,27 +113,12 @@ pub fn to_amqp(message: &Message, delivery: &Delivery<'_>) -> Payload {
     Payload([head.into(), data, Bytes::copy_from_slice(footer)])
 }
 
-fn without_dead_letter_header(message: &Message) -> (Option<DeadLetterHeader>, Bytes) {
-    if message.descriptor.format != MessageDescriptor::FORMAT_DEAD_LETTER_HEADER {
-        return (None, message.data());
-    }
-    if message.header.len() == DeadLetterHeader::LENGTH
-        && let Ok(header) = DeadLetterHeader::read(&message.header)
-    {
-        return (Some(header), message.body.clone());
-    }
-    let data = message.data();
-    match DeadLetterHeader::read(&data) {
-        Ok(header) => (Some(header), data.slice(DeadLetterHeader::LENGTH..)),
-        Err(_) => (None, data),
-    }
-}
-
 /// What the sections in front of the body are made from.
 struct Source<'a> {
     descriptor: &'a MessageDescriptor,
     view: JmsView<'a>,
     delivery: &'a Delivery<'a>,
+    dead: Option<&'a DeadLetter<'a>>,
     /// It was not put as AMQP.
     is_native: bool,
     remainder: Parts<'a>,
@@ -153,10 +145,14 @@ impl<'a> Source<'a> {
             };
         let ttl = descriptor
             .expires_at
-            .filter(|_| self.is_native || was[header::TTL].is_some());
+            .filter(|_| self.dead.is_none())
+            .filter(|_| {
+                self.is_native || was[header::TTL].is_some() || self.view.stated_expiry().is_none()
+            });
         let ttl =
             ttl.and_then(|at| u32::try_from(at.since(self.delivery.now).as_millis().max(1)).ok());
         let count = self.delivery.backout_count;
+        let count = self.dead.map_or(count, |dead| dead.backouts_here(count));
         let fields = [
             is_durable.then_some(Field::Scalar(Scalar::Boolean(true))),
             priority.map(Field::Ubyte),
@@ -190,9 +186,12 @@ impl<'a> Source<'a> {
         let stated = self.view.reply_to();
         let queue = &self.descriptor.reply_to_queue;
         let queue_manager = &self.descriptor.reply_to_queue_manager;
-        let is_remote = !queue_manager.is_empty() && queue_manager != self.delivery.queue_manager;
+        let is_qualified = !queue_manager.is_empty()
+            && (self.delivery.qualifies_reply_to || queue_manager != self.delivery.queue_manager);
         match stated {
-            _ if is_remote && !queue.is_empty() => Some(format!("queue://{queue_manager}/{queue}")),
+            _ if is_qualified && !queue.is_empty() => {
+                Some(format!("queue://{queue_manager}/{queue}"))
+            }
             Some(stated) => Some(stated.to_owned()),
             None => (!queue.is_empty() && self.is_native).then(|| queue.clone()),
         }
@@ -262,21 +261,19 @@ impl<'a> Source<'a> {
         ] {
             fields[position] = value.or(fields[position]);
         }
-        let stated = was[field::EXPIRY_TIME]
-            .and_then(Item::number)
-            .filter(|ms| *ms > 0);
-        let is_stale = |ms| self.view.is_expiry_stale(ms, self.delivery.now);
-        if self.is_native || stated.is_some_and(is_stale) {
-            fields[field::EXPIRY_TIME] = descriptor.expires_at.map(time);
+        // Without this field, a client derives the time from the header's time to live.
+        let stated = was[field::EXPIRY_TIME].and_then(Item::number);
+        let told = self.view.expiration(self.dead, self.delivery.now);
+        if self.is_native || stated.is_some_and(|ms| ms > 0 || told.is_some()) {
+            fields[field::EXPIRY_TIME] = told.map(time);
         }
         if self.remainder.properties.is_some() || fields.iter().any(Option::is_some) {
             encode::list(Section::Properties, &fields, out);
         }
     }
 
-    fn application_properties(&self, dead_letter: Option<&DeadLetterHeader>, out: &mut Vec<u8>) {
+    fn application_properties(&self, out: &mut Vec<u8>) {
         let native = &self.descriptor.properties;
-        let death = self.death(dead_letter);
         let mut provided = Vec::new();
         if self.is_native && self.delivery.is_jms {
             let all = PROVIDER_PROPERTIES.iter();
@@ -293,7 +290,8 @@ impl<'a> Source<'a> {
             let name = key.text().unwrap_or_default();
             let is_current = match to_property(key, value) {
                 Some((name, stored, _)) => native.get(name) == Some(&stored),
-                None if name.starts_with(DEAD_LETTER_PREFIX) => death.is_empty(),
+                // Release 0.2.0 stored the facts of a dead letter that was sent again.
+                None if name.starts_with(DEAD_LETTER_PREFIX) => false,
                 None => !is_application_name(name) || native.get(name).is_none(),
             };
             if is_current {
@@ -311,39 +309,17 @@ impl<'a> Source<'a> {
                 provided
                     .iter()
                     .map(|(name, value)| (*name, to_scalar(value))),
-            )
-            .chain(death.iter().map(|(name, value)| (name.as_str(), *value)));
+            );
         entries
             .extend(others.map(|(name, value)| [Scalar::String(name), value].map(Field::Scalar)));
+        if let Some(dead) = self.dead {
+            let facts = fact_names(self.delivery.is_jms)
+                .filter(|name| native.get(name).is_none() && !in_original_type.contains(name))
+                .filter_map(|name| Some([Scalar::String(name), fact(dead, name)?]));
+            entries.extend(facts.map(|entry| entry.map(Field::Scalar)));
+        }
         if self.remainder.application.is_some() || !entries.is_empty() {
             encode::map(Section::ApplicationProperties, &entries, out);
         }
-    }
-
-    /// The properties that say why a message is on a dead-letter or backout queue.
-    fn death<'b>(&'b self, header: Option<&'b DeadLetterHeader>) -> Vec<(String, Scalar<'b>)> {
-        let death = self
-            .descriptor
-            .failure
-            .as_ref()
-            .and_then(|it| it.current.as_ref());
-        let (reason, queue, queue_manager) = match (header, death) {
-            (Some(it), _) => (
-                it.reason,
-                it.destination_queue.as_str(),
-                it.destination_queue_manager.as_str(),
-            ),
-            (None, Some(it)) => (it.reason, it.queue.as_str(), it.queue_manager.as_str()),
-            (None, None) => return Vec::new(),
-        };
-        let values = [
-            ("Reason", Scalar::Int(reason.get().cast_signed())),
-            ("Queue", Scalar::String(queue)),
-            ("QueueManager", Scalar::String(queue_manager)),
-        ];
-        let cause = death.map(|it| ("Cause", Scalar::String(&it.cause)));
-        let all = values.into_iter().chain(cause);
-        all.map(|(name, value)| (format!("{DEAD_LETTER_PREFIX}{name}"), value))
-            .collect()
     }
 }

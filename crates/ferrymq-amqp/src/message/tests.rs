@@ -1,5 +1,6 @@
 //! The mapping, checked against the codec's reading of the same bytes.
 
+mod dead_letters;
 mod selectors;
 mod vendor;
 
@@ -288,7 +289,6 @@ fn a_dead_letter_loses_its_header_and_its_expiry_and_says_why() {
         "qm",
         NOW,
     );
-    dead.descriptor.expires_at = None;
     let in_one_piece = Message {
         header: Bytes::new(),
         body: dead.data(),
@@ -301,6 +301,7 @@ fn a_dead_letter_loses_its_header_and_its_expiry_and_says_why() {
             Section::ApplicationProperties,
             map([
                 ("JMS_FerryMQ_DeadLetterReason".into(), Value::Int(2053)),
+                ("JMS_FerryMQ_DeadLetterExpiration".into(), Value::Long(900)),
                 ("JMS_FerryMQ_DeadLetterQueue".into(), "Q".into()),
                 ("JMS_FerryMQ_DeadLetterQueueManager".into(), "QM2".into()),
             ]),
@@ -496,15 +497,25 @@ fn any_message() -> impl Strategy<Value = Sections> {
         body,
         of(annotations()),
     );
-    parts.prop_map(|(header, annotations, fields, application, body, footer)| {
-        let mut all = vec![(Section::Header, header)];
-        all.extend(annotations.map(|it| (Section::MessageAnnotations, it)));
-        all.extend(fields.map(|it| (Section::Properties, it)));
-        all.extend(application.map(|it| (Section::ApplicationProperties, it)));
-        all.extend(body);
-        all.extend(footer.map(|it| (Section::Footer, it)));
-        all
-    })
+    parts.prop_map(
+        |(header, annotations, mut fields, application, body, footer)| {
+            // A sender's time to live and expiry time agree.
+            if let (Value::List(head), Some(Value::List(all))) = (&header, &mut fields)
+                && let Value::Uint(ttl) = head[header::TTL]
+                && all[field::EXPIRY_TIME] != NULL
+            {
+                all[field::EXPIRY_TIME] =
+                    time(i64::from(ttl).saturating_add_unsigned(NOW.as_millis()));
+            }
+            let mut all = vec![(Section::Header, header)];
+            all.extend(annotations.map(|it| (Section::MessageAnnotations, it)));
+            all.extend(fields.map(|it| (Section::Properties, it)));
+            all.extend(application.map(|it| (Section::ApplicationProperties, it)));
+            all.extend(body);
+            all.extend(footer.map(|it| (Section::Footer, it)));
+            all
+        },
+    )
 }
 
 proptest! {

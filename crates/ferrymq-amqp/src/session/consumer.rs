@@ -14,6 +14,7 @@ pub(super) struct Consumer {
     /// The peer waits for a `flow`: it asked for an echo, or its drain is complete.
     is_flow_due: bool,
     unsettled: u32,
+    was_overdrawn: bool,
     is_presettled: bool,
     message_size_max: Option<u64>,
     default_outcome: Outcome,
@@ -29,6 +30,7 @@ impl Consumer {
             drain: false,
             is_flow_due: false,
             unsettled: 0,
+            was_overdrawn: false,
             is_presettled: attach.snd_settle_mode == SenderSettleMode::Settled,
             message_size_max: attach.max_message_size.filter(|size| *size > 0),
             // Neither loses the message nor repeats it without end.
@@ -60,6 +62,9 @@ impl Consumer {
     pub(super) fn update(&mut self, flow: &Flow) {
         if let Some(credit) = flow.link_credit {
             let seen = flow.delivery_count.unwrap_or(0);
+            // After a probe without credit, a receiver may state -1.
+            let is_overdrawn = self.was_overdrawn && credit == u32::MAX;
+            let credit = if is_overdrawn { 0 } else { credit };
             self.credit = credit.saturating_sub(self.delivery_count.wrapping_sub(seen));
         }
         self.drain = flow.drain;
@@ -74,9 +79,14 @@ impl Consumer {
         if self.message_size_max.is_some_and(|max| size as u64 > max) {
             return Err(CommandError::MessageTooLong);
         }
-        self.unsettled = self.unsettled.saturating_add((!self.is_presettled).into());
-        self.advance(1);
+        self.count_delivery();
         Ok(())
+    }
+
+    pub(super) fn count_delivery(&mut self) {
+        self.unsettled = self.unsettled.saturating_add((!self.is_presettled).into());
+        self.was_overdrawn |= self.credit == 0;
+        self.advance(1);
     }
 
     pub(super) fn drained(&mut self) {

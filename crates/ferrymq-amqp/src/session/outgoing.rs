@@ -1,13 +1,20 @@
 //! Deliveries to the peer, and its decisions on them.
 
+use bytes::Bytes;
 use fe2o3_amqp_types::definitions::{DeliveryTag, Handle, Role};
 use fe2o3_amqp_types::messaging::{self as codec, DeliveryState};
 use fe2o3_amqp_types::performatives::{Disposition, Transfer};
 
+use super::consumer::Consumer;
 use super::{Session, Shared, delivery_state};
 use crate::api::Subject;
 use crate::transactions::unknown_transaction;
 use crate::{CommandError, Event, LinkId, Outcome, Payload, Receipt, TransactionId};
+
+/// A header with priority 0, properties with the absolute expiry time 1, and a string value.
+const PROBE: &[u8] = b"\x00\x53\x70\xc0\x04\x02\x40\x50\x00\
+    \x00\x53\x73\xc0\x12\x09\x40\x40\x40\x40\x40\x40\x40\x40\x83\0\0\0\0\0\0\0\x01\
+    \x00\x53\x77\xa1\x3fFerryMQ probe: remove jms.localMessageExpiry=false from the URL";
 
 /// A message of which some frames have not been written.
 #[derive(Debug)]
@@ -48,6 +55,30 @@ impl Session {
         payload: Payload,
         shared: &mut Shared,
     ) -> Result<(), CommandError> {
+        let (size, unsettled_max) = (payload.size(), shared.limits.unsettled_max);
+        self.start_delivery(id, tag, payload, shared, |it| it.spend(size, unsettled_max))
+    }
+
+    pub(crate) fn probe(
+        &mut self,
+        id: LinkId,
+        tag: u64,
+        shared: &mut Shared,
+    ) -> Result<(), CommandError> {
+        self.start_delivery(id, tag, Bytes::from_static(PROBE).into(), shared, |it| {
+            it.count_delivery();
+            Ok(())
+        })
+    }
+
+    fn start_delivery(
+        &mut self,
+        id: LinkId,
+        tag: u64,
+        payload: Payload,
+        shared: &mut Shared,
+        spend: impl FnOnce(&mut Consumer) -> Result<(), CommandError>,
+    ) -> Result<(), CommandError> {
         let link = self.links.get_mut(&id).filter(|link| link.is_active());
         let link = link.ok_or(CommandError::Unexpected)?;
         let handle = link.handle();
@@ -55,7 +86,7 @@ impl Session {
         if self.sending.is_some() {
             return Err(CommandError::NoCredit);
         }
-        consumer.spend(payload.size(), shared.limits.unsettled_max)?;
+        spend(consumer)?;
         self.sending = Some(Sending {
             link: id,
             handle,

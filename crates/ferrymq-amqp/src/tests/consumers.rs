@@ -291,3 +291,18 @@ fn each_delivery_has_its_own_id_and_tag_and_no_state() {
         [credit(link, 3, false)]
     );
 }
+
+#[test]
+fn a_probe_needs_no_credit_and_counts_against_the_next() {
+    let mut peer = Peer::open();
+    let link = peer.consumer_with(10);
+    peer.command(Command::Probe { link, tag: 1 });
+    assert_eq!(
+        peer.send(&flow(1000, 1, u32::MAX, false)),
+        [credit(link, 0, false)]
+    );
+    assert_eq!(
+        peer.send(&flow(1000, 1, 12, false)),
+        [credit(link, 1, false)]
+    );
+}

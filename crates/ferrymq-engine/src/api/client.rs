@@ -111,12 +111,15 @@ pub enum ClientRequest {
         id: UnitOfWorkId,
     },
     /// As [`Self::BeginPrefetch`], for a JMS consumer. On a queue with `ORDERKEY` it can receive several messages of one key before it
-    /// commits or acknowledges.
+    /// commits or acknowledges. A delivery that it never settles counts only for a message without a failure, to mark it as redelivered.
+    /// Without transactions, its very first delivery also counts if the connection is lost.
     BeginJmsPrefetch {
         /// The unit of work.
         id: UnitOfWorkId,
         /// Each message joins a transaction before the application gets it, and a rollback returns the prefetched ones.
         is_transacted: bool,
+        /// The unit of work of an earlier consumer of the same JMS session. The two hold their keys together.
+        shares_keys_with: Option<UnitOfWorkId>,
     },
     /// Return prefetched messages to their places. This is no release, so it never counts as one. Reply: [`crate::Reply::Done`].
     ReturnDeliveries {
@@ -213,4 +216,7 @@ pub enum ClientReply {
     MessageLength(Option<u32>),
     /// At most [`crate::OUTCOME_KEPT`].
     OutcomeWindow(Duration),
+    /// Ends the waiting get of a JMS consumer that has settled nothing for a second, and holds the key of its next message. A get
+    /// that does not wait takes that message.
+    AwaitsSettlement,
 }

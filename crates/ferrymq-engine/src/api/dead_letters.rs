@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use ferrymq_objects::QueueManager;
 use ferrymq_types::{
-    JobOrder, Message, ObjectId, ObjectName, QueueName, ReasonCode, Sequence, Timestamp,
+    JobOrder, Message, ObjectId, ObjectName, QueueName, ReasonCode, Sequence, Subscriber, Timestamp,
 };
 
 use super::effect::{MovedPage, Reply};
@@ -75,6 +75,8 @@ pub enum DeadLetterRequest {
     Locate(MatchIds, Option<ObjectId>),
     /// Reply: [`DeadLetterReply::StateCounts`].
     CountStates(QueueName),
+    /// The subscription where each group failed. Reply: [`DeadLetterReply::Subscribers`].
+    SubscribersOfGroups(Vec<DeadGroupPlace>),
 }
 
 /// The answer to a [`DeadLetterRequest`].
@@ -118,6 +120,8 @@ pub enum DeadLetterReply {
     Located(Vec<QueueName>, Option<ObjectId>),
     /// The messages of a queue by state.
     StateCounts(StateCounts),
+    /// `None` for a group that failed on an ordinary queue, or is gone.
+    Subscribers(Vec<Option<Arc<Subscriber>>>),
 }
 
 impl From<DeadLetterReply> for Reply {

@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use ferrymq_selector::{MessageFields, Selector};
+use ferrymq_selector::{QueuedFields, Selector};
 use ferrymq_types::{ClusterName, CorrelationId, MessageId, QueueName};
 
 use super::reading::MatchIds;
@@ -105,7 +105,7 @@ impl ConsumerFilter {
     /// The entries of `consumers` that ask for a message. Those for other correlation ids are not visited.
     pub(crate) fn matching<'a, V>(
         consumers: &'a BTreeMap<Self, V>,
-        message: &'a MessageFields<'a>,
+        message: &'a QueuedFields<'a>,
     ) -> impl Iterator<Item = (&'a Self, &'a V)> {
         let with = move |correlation_id| {
             let first = Self {
@@ -116,9 +116,9 @@ impl ConsumerFilter {
             from_first.take_while(move |(filter, _)| filter.correlation_id == correlation_id)
         };
         with(None)
-            .chain(with(Some(message.descriptor.correlation_id)))
+            .chain(with(Some(message.descriptor().correlation_id)))
             .filter(move |(filter, _)| {
-                let (descriptor, selector) = (message.descriptor, filter.selector.as_ref());
+                let (descriptor, selector) = (message.descriptor(), filter.selector.as_ref());
                 (filter.message_id).is_none_or(|id| id == descriptor.message_id)
                     && (filter.group_id).is_none_or(|id| id == descriptor.group_id)
                     && selector.is_none_or(|(_, selector)| selector.matches(message))

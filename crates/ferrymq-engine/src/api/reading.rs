@@ -208,7 +208,9 @@ pub(crate) fn envelope_bytes(descriptor: &MessageDescriptor) -> usize {
     const PER_PROPERTY: usize = 24;
     const FAILURE_RECORD: usize = 8 * 1024;
     let properties = &descriptor.properties;
+    let subscriber = descriptor.failure.as_ref().and_then(|it| it.subscriber());
     FIXED_FIELDS
+        .saturating_add(subscriber.map_or(0, |it| it.length()))
         .saturating_add(properties.length())
         .saturating_add(properties.iter().count().saturating_mul(PER_PROPERTY))
         .saturating_add(descriptor.failure.as_ref().map_or(0, |_| FAILURE_RECORD))

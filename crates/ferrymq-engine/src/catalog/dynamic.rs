@@ -84,7 +84,7 @@ impl Catalog {
         creator: Option<(ConnectionId, HandleId)>,
     ) -> bool {
         let name = &definition.base.name;
-        if name.stored_name() != name.mq_name() {
+        if name.stored_name() != name.mq_name() || name.mq_name().len() >= QueueName::LENGTH_MAX {
             Arc::make_mut(&mut self.long_names).insert(name.clone());
         }
         let is_served = !self.qmgr.queues.contains_key(name);
@@ -125,7 +125,7 @@ impl Catalog {
     /// Forgets a dynamic queue and frees its name.
     pub(crate) fn remove_dynamic(&mut self, id: ObjectId) -> Option<LocalQueue> {
         let dynamic = self.dynamic.remove(&id)?;
-        self.owners.remove(&dynamic.definition);
+        self.owners.remove(id);
         let name = &dynamic.definition.base.name;
         if self.long_names.contains(name) {
             Arc::make_mut(&mut self.long_names).remove(name);
@@ -152,7 +152,7 @@ impl Catalog {
         }
         let definition = &mut self.dynamic.get_mut(&known.id)?.definition;
         definition.base.name = name.clone();
-        Arc::make_mut(&mut self.long_names).insert(name.clone());
+        Arc::make_mut(&mut self.long_names).replace(name.clone());
         let queue = Queue::Local(definition.clone());
         Arc::make_mut(&mut self.qmgr)
             .queues

@@ -23,7 +23,7 @@ use dynamic::Dynamic;
 use private::Owners;
 
 pub(crate) use dynamic::ID_BIT;
-pub(crate) use private::Owner;
+pub(crate) use private::{NameFormat, Owner};
 
 #[derive(Debug)]
 pub(crate) struct Catalog {
@@ -42,7 +42,7 @@ pub(crate) struct Catalog {
     /// Dynamic queues, be they served or not.
     dynamic: BTreeMap<ObjectId, Dynamic>,
     owners: Owners,
-    /// The names of dynamic queues that cannot be recovered from their MQ names.
+    /// The names of dynamic queues whose MQ names may also stand for other names.
     long_names: Arc<BTreeSet<QueueName>>,
     /// Queues that messages are moved to when they cannot be delivered.
     off_queues: BTreeSet<QueueName>,
@@ -105,7 +105,7 @@ impl Catalog {
         }
         if self.command_version < Command::VERSION_OF_STORE_REVISION_1 {
             record.intervention.take_if(|done| {
-                (done.refusal, done.transmission_queue) = (None, None);
+                (done.refusal, done.transmission_queue, done.subscriber) = (None, None, None);
                 **done == Intervention::default()
             });
         }
@@ -253,6 +253,10 @@ impl Catalog {
         }
     }
 
+    pub(crate) fn is_temporary_queue(&self, name: &QueueName) -> bool {
+        matches!(self.qmgr.queues.get(name), Some(Queue::Local(q)) if q.definition_type.is_temporary())
+    }
+
     pub(crate) fn myself(&self) -> String {
         ["queue manager ", self.qmgr.attributes.name.as_str()].concat()
     }
@@ -265,6 +269,8 @@ impl Catalog {
         let dead_letter_queue = |q: &QueueManager| q.attributes.dead_letter_queue_name.clone();
         self.policies_changed = before.redelivery != self.qmgr.redelivery
             || dead_letter_queue(&before) != dead_letter_queue(&self.qmgr)
+            || before.attributes.names_dead_letters_by_topic()
+                != self.qmgr.attributes.names_dead_letters_by_topic()
             || before.dead_letter_rules != self.qmgr.dead_letter_rules;
         before
     }

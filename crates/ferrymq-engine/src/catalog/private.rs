@@ -1,15 +1,12 @@
-//! The owners of JMS temporary queues and subscription queues, and the names of temporary queues that have ended.
+//! The owners of JMS temporary queues and subscription queues, and the rules for the names of temporary queues.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 
-use ferrymq_objects::{AmqpChannel, Channel, DefinitionType, LocalQueue};
-use ferrymq_types::{ObjectId, QueueName};
+use ferrymq_objects::{AmqpChannel, Channel};
+use ferrymq_types::{ObjectId, QueueName, ReasonCode, TemporaryName};
 
-use super::{Catalog, ID_BIT};
-use crate::api::{ConnectionId, ObjectName};
-
-/// Ended queues that are remembered. Older ones are recognised by their prefix.
-const ENDED_MAX: usize = 10_000;
+use super::Catalog;
+use crate::api::{ConnectionId, Failure, ObjectName};
 
 /// The default prefix of a native application's dynamic queue.
 const NATIVE_PREFIX: &str = "AMQ.";
@@ -22,47 +19,40 @@ pub(crate) struct Owner {
     pub(crate) connection: Option<ConnectionId>,
 }
 
+/// How the `*` in the name of a new dynamic queue is replaced.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum NameFormat<'a> {
+    Counter,
+    Jms,
+    /// For a temporary queue of this user.
+    Native(&'a str),
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Owners {
     current: BTreeMap<ObjectId, Owner>,
-    /// With whether JMS created it.
-    ended: BTreeMap<QueueName, bool>,
-    ended_order: VecDeque<(QueueName, ObjectId)>,
-    /// No queue with a higher number has ended without being in `ended`.
-    forgotten_up_to: u64,
+    /// The highest number that a queue of an earlier run can have.
+    earlier_up_to: u64,
 }
 
 impl Owners {
-    pub(super) fn remove(&mut self, queue: &LocalQueue) {
-        let name = &queue.base.name;
-        let is_of_jms = self.current.remove(&queue.base.id).is_some();
-        if queue.definition_type == DefinitionType::TemporaryDynamic
-            && generated_prefix(name).is_some_and(|it| !it.starts_with("SYSTEM."))
-            && self.ended.insert(name.clone(), is_of_jms).is_none()
-        {
-            self.ended_order.push_back((name.clone(), queue.base.id));
-        }
-        if self.ended_order.len() > ENDED_MAX
-            && let Some((oldest, id)) = self.ended_order.pop_front()
-        {
-            self.ended.remove(&oldest);
-            self.forgotten_up_to = self.forgotten_up_to.max(id.get() & !ID_BIT);
-        }
+    pub(super) fn remove(&mut self, queue: ObjectId) {
+        self.current.remove(&queue);
     }
 }
 
-/// The text before the 16 hexadecimal digits of a generated name.
-fn generated_prefix(name: &QueueName) -> Option<&str> {
+/// The prefix and number of a name that ends in a counter, as those of temporary queues did in release 0.2.0.
+fn split_counter(name: &QueueName) -> Option<(&str, u64)> {
     let name = name.as_str();
-    let (prefix, number) = name.split_at_checked(name.len().checked_sub(16)?)?;
-    let is_digit = |byte| matches!(byte, b'0'..=b'9' | b'A'..=b'F');
-    number.bytes().all(is_digit).then_some(prefix)
+    let (prefix, digits) = name.split_at_checked(name.len().checked_sub(16)?)?;
+    let number = u64::from_str_radix(digits.strip_prefix("0000")?, 16).ok()?;
+    Some((prefix, number))
 }
 
 impl Catalog {
     /// Earlier runs may have had temporary queues with numbers up to this.
     pub(crate) const fn note_earlier_queues(&mut self, last_number: u64) {
-        self.owners.forgotten_up_to = last_number;
+        self.owners.earlier_up_to = last_number;
     }
 
     pub(crate) fn owner(&self, queue: ObjectId) -> Option<&Owner> {
@@ -73,39 +63,66 @@ impl Catalog {
         self.owners.current.insert(queue, owner);
     }
 
+    /// The characters that replace the `*`. 2011 if they would also lead to another member of the uniform cluster.
+    pub(crate) fn name_ending(
+        &self,
+        format: NameFormat<'_>,
+        number: u64,
+    ) -> Result<String, Failure> {
+        let me = &self.qmgr.attributes.name;
+        let ending = match format {
+            NameFormat::Counter => return Ok(format!("{number:016X}")),
+            NameFormat::Native(user) => return Ok(TemporaryName::for_native(me, user, number)),
+            NameFormat::Jms => TemporaryName::for_jms(me, number),
+        };
+        let mut peers = self.qmgr.uniform_peers().map(|peer| &peer.queue_manager);
+        let Some(peer) = peers.find(|peer| TemporaryName::for_jms(peer, number) == ending) else {
+            return Ok(ending);
+        };
+        let text = format!(
+            "the names {me} and {peer} have the same hash, so their temporary queues cannot be told apart; replace one of these members, or define a reply queue"
+        );
+        Err(Failure::from(ReasonCode::DYNAMIC_Q_NAME_ERROR).explained(&text))
+    }
+
     /// Whether a new queue of this name would receive another application's late replies. Only a native client, when it reconnects,
     /// creates a temporary queue again.
-    pub(crate) fn is_reserved(&self, name: &QueueName, is_for_jms: bool) -> bool {
-        match self.owners.ended.get(name) {
-            Some(is_of_jms) => is_for_jms || *is_of_jms,
-            None => generated_prefix(name) == Some(AmqpChannel::default().temporary_prefix),
+    pub(crate) fn is_reserved(&self, name: &QueueName, user: &str, is_for_jms: bool) -> bool {
+        match TemporaryName::of(name.as_str()) {
+            Some(temporary) => is_for_jms || !temporary.is_for(user),
+            None => split_counter(name)
+                .is_some_and(|(prefix, _)| prefix != NATIVE_PREFIX && self.is_jms_prefix(prefix)),
         }
     }
 
     /// Whether this is a temporary queue that has ended, and the requester or the replier uses JMS.
     pub(crate) fn discards_replies(&self, name: &ObjectName, is_from_jms: bool) -> bool {
-        let Some(prefix) = generated_prefix(&name.queue) else {
-            return false;
+        let (me, named) = (&self.qmgr.attributes.name, name.queue_manager.as_ref());
+        let is_alone = || self.qmgr.uniform_peers().next().is_none();
+        let was_here = match TemporaryName::of(name.queue.as_str()) {
+            Some(it) if it.is_jms() => it.is_from(me),
+            // Its client may have created it again on another member.
+            Some(it) => is_from_jms && (named.is_some() || (it.is_from(me) && is_alone())),
+            None => split_counter(&name.queue).is_some_and(|(prefix, number)| {
+                (self.is_jms_prefix(prefix) || (is_from_jms && prefix == NATIVE_PREFIX))
+                    && number <= self.owners.earlier_up_to
+                    && is_alone()
+            }),
         };
-        if name
-            .queue_manager
-            .as_ref()
-            .is_some_and(|it| !self.qmgr.answers_to(it))
-            || self.qmgr.queues.contains_key(&name.queue)
-            || self.qmgr.clusters.queues.contains_key(&name.queue)
-        {
-            return false;
-        }
-        let digits = name.queue.as_str().strip_prefix(prefix).unwrap_or_default();
-        let number = u64::from_str_radix(digits, 16).unwrap_or(u64::MAX);
-        match self.owners.ended.get(&name.queue) {
-            Some(is_of_jms) => is_from_jms || *is_of_jms,
-            // It never existed here, and may exist on another queue manager.
-            None if number > self.owners.forgotten_up_to => false,
-            // Members generate the same names, and a replier may be connected to the wrong one.
-            None if self.qmgr.uniform_peers().next().is_some() => false,
-            None if prefix == NATIVE_PREFIX => is_from_jms,
-            None => self.is_jms_prefix(prefix),
+        was_here
+            && named.is_none_or(|it| self.qmgr.answers_to(it))
+            && !self.qmgr.queues.contains_key(&name.queue)
+            && !self.qmgr.clusters.queues.contains_key(&name.queue)
+    }
+
+    /// Adds the cause to a 2085 for the temporary queue of another queue manager.
+    pub(crate) fn explain_unknown(&self, name: &ObjectName, why: Failure) -> Failure {
+        let is_foreign = TemporaryName::of(name.queue.as_str())
+            .is_some_and(|it| !it.is_from(&self.qmgr.attributes.name));
+        if is_foreign && why.reason == ReasonCode::UNKNOWN_OBJECT_NAME {
+            why.explained("another queue manager created this temporary queue; address the reply to the request's reply-to queue manager")
+        } else {
+            why
         }
     }
 

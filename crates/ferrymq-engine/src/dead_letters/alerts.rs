@@ -144,14 +144,15 @@ fn is_lapsing(catalog: &Catalog, queues: &Queues, q: &QueueState, now: Timestamp
     let Some(dead) = q.dead().filter(|_| q.attended() == Some(Attended::Dead)) else {
         return false;
     };
-    dead.retained().any(|(queue, queue_manager, mut times)| {
-        let nearly = |kept: Duration| kept.saturating_sub(kept.checked_div(10).unwrap_or(kept));
-        queues
-            .retention(catalog, queue, queue_manager)
-            .is_some_and(|kept| {
-                times
-                    .next()
-                    .is_some_and(|died| now.since(died) >= nearly(kept))
-            })
-    })
+    dead.retained()
+        .any(|(queue, queue_manager, subscriber, mut times)| {
+            let nearly = |kept: Duration| kept.saturating_sub(kept.checked_div(10).unwrap_or(kept));
+            queues
+                .retention(catalog, queue, queue_manager, subscriber)
+                .is_some_and(|kept| {
+                    times
+                        .next()
+                        .is_some_and(|died| now.since(died) >= nearly(kept))
+                })
+        })
 }

@@ -70,11 +70,20 @@ pub(crate) fn record_channel(
     me: &QueueManagerName,
     channel: &ChannelName,
 ) {
+    record_header(descriptor, header, me, format!("channel {channel}"));
+}
+
+/// Records the death that a header describes, and who caused it.
+pub(crate) fn record_header(
+    descriptor: &mut MessageDescriptor,
+    header: &[u8],
+    me: &QueueManagerName,
+    by: String,
+) {
     let header = DeadLetterHeader::read(header).ok();
     if let Some(death) =
         header.and_then(|header| death_from_header(&header, me, descriptor.put_time))
     {
-        let by = format!("channel {channel}");
         descriptor
             .failure
             .get_or_insert_default()

@@ -14,6 +14,9 @@ mod route;
 mod service;
 mod survey;
 mod unpreviewed;
+mod unstored;
+
+use std::collections::BTreeMap;
 
 use ferrymq_types::{ObjectId, ReasonCode, Sequence, Timestamp};
 
@@ -26,13 +29,14 @@ use last_cause::LastCauses;
 use service::Service;
 use unpreviewed::Unpreviewed;
 
-pub(crate) use arrivals::{death_from_header, embedded_header, record_channel};
+pub(crate) use arrivals::{death_from_header, embedded_header, record_channel, record_header};
 pub(crate) use origin::{Origin, dead_letter_header, origin_of, with_header, without_header};
 pub(crate) use refused::{check_publication, check_retry, note_refusal};
 pub(crate) use route::{
-    ON_TRANSMISSION_QUEUE, failed_on_foreign_route, is_route_ambiguous, note_route,
+    ON_TRANSMISSION_QUEUE, failed_on_foreign_route, is_route_ambiguous, mark_local_failure,
+    note_route,
 };
-pub(crate) use service::{Act, Verdict, by_rule};
+pub(crate) use service::{Act, Verdict, by_rule, is_open_to_rules};
 pub(crate) use survey::Surveyed;
 pub(crate) use unpreviewed::Absence;
 
@@ -44,6 +48,8 @@ pub(crate) struct DeadLetters {
     dead_arrivals: Arrivals,
     last_causes: LastCauses,
     unpreviewed: Unpreviewed,
+    /// The demoted messages on permanent queues, with their queues.
+    unstored: BTreeMap<Sequence, ObjectId>,
     /// When the moves of poison messages are tried again.
     poison_retry: Option<Timestamp>,
 }
@@ -68,11 +74,20 @@ impl DeadLetters {
         }
     }
 
+    /// A message waits for its redelivery. Rules see a dead letter now, because its consumer takes it again as soon as it is due.
+    pub(crate) fn became_delayed(&mut self, queues: &Queues, queue: ObjectId, sequence: Sequence) {
+        let has_rules = queues.get(queue).is_some_and(|q| q.attended().is_some());
+        if has_rules && queues.is_dead(queue, sequence) {
+            self.service.came(queue, sequence);
+        }
+    }
+
     /// Forgets a message that has left its queue.
     pub(crate) fn forget(&mut self, sequence: Sequence) {
         self.dead_arrivals.forget(sequence);
         self.last_causes.forget(sequence);
         self.unpreviewed.forget(sequence);
+        self.unstored.remove(&sequence);
     }
 
     pub(crate) fn is_poison_retry_due(&self, now: Timestamp) -> bool {

@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 use ferrymq_types::{
-    DeadLetterHeader, Death, MessageDescriptor, MessageRow, QueueName, ReasonCode, Timestamp,
+    DeadLetter, DeadLetterHeader, Death, MessageDescriptor, MessageRow, QueueName, ReasonCode,
+    Subscriber, Timestamp,
 };
 
 use super::route::{ON_TRANSMISSION_QUEUE, route_of};
@@ -15,6 +16,8 @@ const PUT_APPLICATION: &str = "operator";
 #[derive(Debug, Default)]
 pub(crate) struct Origin {
     pub(crate) queue: Option<QueueName>,
+    /// The subscription that owns the queue.
+    pub(crate) subscriber: Option<Subscriber>,
     /// Its queue manager, if that is another one.
     pub(crate) elsewhere: Option<String>,
     /// The transmission queue that a retry must use.
@@ -25,16 +28,9 @@ pub(crate) struct Origin {
     pub(crate) died: Option<Timestamp>,
 }
 
-/// How a message came to where it is, if its queue manager took it there since it failed.
-fn death_of(descriptor: &MessageDescriptor) -> Option<&Death> {
-    descriptor.failure.as_ref()?.current.as_ref()
-}
-
 /// The dead-letter header that a queue manager put in front.
 pub(crate) fn dead_letter_header(row: &MessageRow) -> Option<DeadLetterHeader> {
-    (row.descriptor.format == MessageDescriptor::FORMAT_DEAD_LETTER_HEADER)
-        .then(|| DeadLetterHeader::read(&row.header).ok())
-        .flatten()
+    DeadLetterHeader::of(&row.descriptor, &row.header)
 }
 
 /// Puts a dead-letter header in front that says what the record does.
@@ -66,49 +62,33 @@ pub(crate) fn with_header(
 
 /// Takes a dead-letter header off, if there is one: the descriptor is again as it was before (invariant D1).
 pub(crate) fn without_header(descriptor: &mut MessageDescriptor, header: Bytes) -> Bytes {
-    if descriptor.format != MessageDescriptor::FORMAT_DEAD_LETTER_HEADER {
-        return header;
-    }
-    let Ok(read) = DeadLetterHeader::read(&header) else {
+    let Some(read) = DeadLetterHeader::of(descriptor, &header) else {
         return header;
     };
-    descriptor.format = read.format;
-    descriptor.encoding = read.encoding;
-    descriptor.coded_character_set_id = read.coded_character_set_id;
+    read.restore(descriptor);
     header.slice(DeadLetterHeader::LENGTH.min(header.len())..)
 }
 
-/// Where a message failed: what its record says, else what the header in front of it says.
+/// The facts of a dead letter, with the route back to where it failed.
 pub(crate) fn origin_of(catalog: &Catalog, row: &MessageRow) -> Origin {
-    let me = catalog.qmgr().attributes.name.as_str();
-    let elsewhere = |name: &str| (!name.is_empty() && name != me).then(|| name.to_owned());
-    if let Some(death) = death_of(&row.descriptor) {
-        let record = row.descriptor.failure.as_deref();
-        let route = record.and_then(|record| route_of(catalog.qmgr(), record));
-        return Origin {
-            queue: Some(death.queue.clone()),
-            elsewhere: match route {
-                // After an import, the partner may have this queue manager's name.
-                Some(_) => Some(death.queue_manager.to_string()),
-                None => elsewhere(death.queue_manager.as_str()),
-            },
-            route,
-            reason: Some(death.reason),
-            cause_hash: Some(death.cause_hash),
-            died: Some(death.time),
-        };
-    }
-    let header = dead_letter_header(row);
+    let Some(dead) = DeadLetter::of(&row.descriptor, &row.header) else {
+        return Origin::default();
+    };
+    let record = row.descriptor.failure.as_deref();
+    let route = record.and_then(|record| route_of(catalog.qmgr(), record));
+    let (name, me) = (
+        dead.queue_manager(),
+        catalog.qmgr().attributes.name.as_str(),
+    );
+    // After an import, the partner at the end of a route may have this queue manager's name.
+    let is_elsewhere = route.is_some() || !name.is_empty() && name != me;
     Origin {
-        elsewhere: header
-            .as_ref()
-            .and_then(|h| elsewhere(&h.destination_queue_manager)),
-        queue: header
-            .as_ref()
-            .and_then(|h| QueueName::new(&h.destination_queue).ok()),
-        route: None,
-        cause_hash: header.as_ref().map(|_| 0),
-        died: header.as_ref().and_then(DeadLetterHeader::time),
-        reason: header.map(|h| h.reason),
+        queue: dead.queue_name(),
+        subscriber: dead.subscriber().cloned(),
+        elsewhere: is_elsewhere.then(|| name.to_owned()),
+        route,
+        reason: Some(dead.reason()),
+        cause_hash: Some(dead.cause_hash()),
+        died: dead.time(),
     }
 }

@@ -49,9 +49,8 @@ impl DeadLetters {
                 queues.suspect(catalog, queue, sequence, delivery.count);
             }
             let longest = queues
-                .get(queue)
-                .and_then(|q| q.redelivery())
-                .map(|r| Duration::from_millis(r.schedule.longest));
+                .schedule(catalog, queue)
+                .map(|schedule| Duration::from_millis(schedule.longest));
             let due = match (delivery.due, longest) {
                 // The delivery delay of its put.
                 (due, _) if delivery.count == 0 => due,

@@ -1,15 +1,25 @@
 //! The transmission queue over which a dead letter is retried. The names of its destination alone may lead to another queue manager.
 
+use bytes::Bytes;
 use ferrymq_objects::{Queue, QueueManager};
-use ferrymq_types::{ChannelName, FailureRecord, MessageRow, QueueManagerName, QueueName};
+use ferrymq_types::{
+    ChannelName, DeadLetterHeader, FailureRecord, MessageDescriptor, MessageRow, QueueManagerName,
+    QueueName,
+};
 
-use super::origin::dead_letter_header;
+use super::origin::{dead_letter_header, without_header};
 use crate::catalog::Catalog;
 
 const CLUSTER_PREFIX: &str = "SYSTEM.CLUSTER.TRANSMIT.";
 
 /// `PutApplName` in the MQDLH of a message that failed on a transmission queue, unless its sender wrote the header.
 pub(crate) const ON_TRANSMISSION_QUEUE: &str = "transmission queue";
+
+/// `PutApplName` in the MQDLH of a message that failed on an ordinary queue, once it has left its queue manager.
+const ON_LOCAL_QUEUE: &str = "local queue";
+
+/// Release 0.2.0 gave these authors to failures on both kinds of queue.
+const UNMARKED: [&str; 2] = ["backout", "operator"];
 
 /// Records that the current death happened on the transmission queue `queue`.
 pub(crate) fn note_route(catalog: &Catalog, record: &mut FailureRecord, queue: &QueueName) {
@@ -49,30 +59,60 @@ pub(super) fn route_of(objects: &QueueManager, record: &FailureRecord) -> Option
     is_binding.then(|| queue.clone())
 }
 
-/// Whether the MQDLH says that the message failed on a transmission queue.
-fn has_header_of_route(row: &MessageRow) -> bool {
-    dead_letter_header(row).is_some_and(|header| {
-        let author = header.put_application_name;
-        author.starts_with("sender ") || author == ON_TRANSMISSION_QUEUE
-    })
+/// Marks the MQDLH of a dead letter that failed on an ordinary queue here and now leaves, because its failure record stays behind.
+pub(crate) fn mark_local_failure(
+    me: &QueueManagerName,
+    descriptor: &mut MessageDescriptor,
+    header: Bytes,
+) -> Bytes {
+    let failed_here = descriptor.failure.as_deref().is_some_and(|record| {
+        let (death, done) = (record.current.as_ref(), record.intervention.as_ref());
+        death.is_some_and(|death| death.queue_manager == *me)
+            && done.is_none_or(|done| done.transmission_queue.is_none())
+    });
+    if failed_here
+        && descriptor.format == MessageDescriptor::FORMAT_DEAD_LETTER_HEADER
+        && let Ok(read) = DeadLetterHeader::read(&header)
+        && UNMARKED.contains(&read.put_application_name.as_str())
+        && read.destination_queue_manager == me.as_str()
+        && let Some(time) = read.time()
+    {
+        let rest = without_header(descriptor, header);
+        let (reason, queue) = (read.reason, &read.destination_queue);
+        DeadLetterHeader::wrap(
+            descriptor,
+            &rest,
+            reason,
+            queue,
+            me.as_str(),
+            ON_LOCAL_QUEUE,
+            time,
+        )
+    } else {
+        header
+    }
 }
 
-/// The queue manager in an MQDLH that came over a channel, and whose author release 0.2.0 also gave to failures on a transmission queue.
-fn unmarked_destination(row: &MessageRow) -> Option<String> {
-    let header = dead_letter_header(row).filter(|_| row.descriptor.hops() > 0)?;
-    matches!(header.put_application_name.as_str(), "backout" | "operator")
-        .then_some(header.destination_queue_manager)
+/// Whether the author of an MQDLH says that the message failed on a transmission queue.
+fn is_of_route(author: &str) -> bool {
+    author.starts_with("sender ") || author == ON_TRANSMISSION_QUEUE
 }
 
-/// Whether a dead letter failed on a transmission queue, and then came here over a channel. Only the queue manager that it left knows
+/// Whether a dead letter came here over a channel, and may have failed on a transmission queue. Only the queue manager that it left knows
 /// where its names lead: they may mean a partner that has the name of this or another queue manager.
 pub(crate) fn failed_on_foreign_route(objects: &QueueManager, row: &MessageRow) -> bool {
     let record = row.descriptor.failure.as_deref();
-    // A failure on an ordinary queue names the queue manager that the dead letter left.
-    let is_this = |name: String| name == objects.attributes.name.as_str();
     row.descriptor.hops() > 0
         && record.is_none_or(|record| record.current.is_none())
-        && (has_header_of_route(row) || unmarked_destination(row).is_some_and(is_this))
+        && dead_letter_header(row).is_some_and(|header| {
+            match header.put_application_name.as_str() {
+                // It names the queue manager that it left, so that one has our name.
+                ON_LOCAL_QUEUE => {
+                    header.destination_queue_manager == objects.attributes.name.as_str()
+                }
+                author => is_of_route(author) || UNMARKED.contains(&author),
+            }
+        })
 }
 
 /// Whether a dead letter failed on an unknown transmission queue, and a remote definition leads to its destination over another
@@ -90,7 +130,10 @@ pub(crate) fn is_route_ambiguous(
             failed_on(objects, record).is_none()
                 && channel_of(record).is_none_or(|name| !objects.channels.contains_key(&name))
         }
-        None => has_header_of_route(row) || unmarked_destination(row).is_some(),
+        None => dead_letter_header(row).is_some_and(|header| {
+            let author = header.put_application_name;
+            is_of_route(&author) || author == ON_LOCAL_QUEUE
+        }),
     };
     let is_other_route = |definition: &Queue| match definition {
         Queue::Remote(remote) => {

@@ -9,9 +9,10 @@ use std::ops::Bound::Excluded;
 
 use ferrymq_deadletter::{Decision, Stage, Subject};
 use ferrymq_objects::{DeadLetterRule, LocalQueue, QueueManager, Usage};
-use ferrymq_selector::MessageFields;
+use ferrymq_selector::QueuedFields;
 use ferrymq_types::{
-    MessageRow, ObjectId, ObjectName, PropertyValue, QueueName, ReasonCode, Sequence, Timestamp,
+    DeadLetter, MessageRow, ObjectId, ObjectName, PropertyValue, QueueName, ReasonCode, Sequence,
+    Timestamp,
 };
 
 use super::DeadLetters;
@@ -223,8 +224,10 @@ impl DeadLetters {
         let lapse = failed_here
             .filter(|_| origin.elsewhere.is_none())
             .and_then(|queue| match basis.policies {
-                Some(proposed) => queues.kept_under(catalog, proposed, queue),
-                None => queues.kept_for(catalog, queue),
+                Some(proposed) => {
+                    queues.kept_under(catalog, proposed, queue, origin.subscriber.as_ref())
+                }
+                None => queues.kept_for(catalog, queue, origin.subscriber.as_ref()),
             })
             .filter(|_| attended == Some(Attended::Dead))
             .map(|kept| (died.saturating_add(kept), Act::Lapse));
@@ -289,8 +292,8 @@ impl DeadLetters {
         let groups = attended
             .filter_map(|q| q.dead())
             .flat_map(|dead| dead.retained());
-        let counts = groups.filter_map(|(queue, queue_manager, times)| {
-            let kept = queues.retention(catalog, queue, queue_manager)?;
+        let counts = groups.filter_map(|(queue, queue_manager, subscriber, times)| {
+            let kept = queues.retention(catalog, queue, queue_manager, subscriber)?;
             Some(times.filter(|died| now.since(*died) >= kept).count() as u64)
         });
         let overdue: u64 = counts.sum();
@@ -315,24 +318,20 @@ impl DeadLetters {
         };
         let operation = Subject::operation_of(property, queue, &format);
         let me = catalog.qmgr().attributes.name.as_str();
-        let record = d.failure.as_ref().and_then(|f| f.current.as_ref());
+        let cause = DeadLetter::of(d, &row.header).and_then(|dead| dead.cause());
         rules.iter().filter_map(move |rule| {
             let subject = Subject {
                 operation: &operation,
                 origin_queue: queue,
                 origin_queue_manager: origin.elsewhere.as_deref().unwrap_or(me),
                 reason: origin.reason.unwrap_or(ReasonCode::NONE).get(),
-                cause: record.map_or("", |death| &death.cause),
+                cause: cause.unwrap_or_default(),
                 format: &format,
                 descriptor: d,
             };
             let selected = || {
                 rule.selector.as_ref().is_none_or(|selector| {
-                    selector.matches(&MessageFields {
-                        descriptor: d,
-                        backout_count: d.backouts(entry.backout_count),
-                        now,
-                    })
+                    selector.matches(&QueuedFields::new(d, &row.header, entry.backout_count, now))
                 })
             };
             (rule.definition.conditions.fit(&subject) && selected()).then_some(&rule.definition)
@@ -450,7 +449,7 @@ impl DeadLetters {
             if attention.is_none_or(|attention| attention.due != Some(due)) {
                 continue;
             }
-            if entry.state != State::Available {
+            if !is_open_to_rules(&entry) {
                 // Somebody has it in hand. If it comes back it is judged again.
                 self.note(queues, queue, sequence, None);
                 continue;
@@ -484,6 +483,11 @@ impl DeadLetters {
         self.service.walks.insert(queue, *sequences.last()?);
         Some((queue, sequences))
     }
+}
+
+/// Whether rules and retention can act on a dead letter: it is available, or waits for a redelivery.
+pub(crate) fn is_open_to_rules(entry: &Entry) -> bool {
+    entry.state == State::Available || (entry.state == State::Delayed && entry.backout_count > 0)
 }
 
 /// A rule, as the account names it.

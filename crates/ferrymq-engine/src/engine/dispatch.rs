@@ -9,7 +9,7 @@ use super::receiver::Discard;
 use super::{Engine, PutAdmission};
 use crate::api::{
     Answer, AttributedCause, ClientReply, ClientRequest, ConnectionId, DeadLetterReply,
-    DeadLetterRequest, Failure, Put, Reply, Request, RequestId, Settlement, Step,
+    DeadLetterRequest, Failure, Put, Reply, Request, RequestId, Settlement, Source, Step,
 };
 use crate::channels::PartnerState;
 use crate::handlers::backout::backout_handler;
@@ -65,6 +65,12 @@ impl Engine {
         connection: ConnectionId,
         request: Request,
     ) {
+        if let Request::Get(get) = &request
+            && let (Source::Queue(name), Some(_)) = (&get.source, get.wait_until)
+            && let Err(failure) = provisioning_handler!(self).provide_target(step, name)
+        {
+            return step.reply(id, Position::ZERO, Err(failure));
+        }
         let answer = match request {
             Request::Put(put) => {
                 let unit = put.syncpoint;
@@ -453,10 +459,15 @@ impl Engine {
                 self.transactions.note_prefetch(id);
                 Ok(begun)
             }
-            ClientRequest::BeginJmsPrefetch { id, is_transacted } => {
+            ClientRequest::BeginJmsPrefetch {
+                id,
+                is_transacted,
+                shares_keys_with,
+            } => {
                 let begun =
                     self.client_request(step, connection, ClientRequest::BeginPrefetch { id })?;
-                self.transactions.note_jms_consumer(id, is_transacted);
+                self.transactions
+                    .note_jms_consumer(id, is_transacted, shares_keys_with);
                 Ok(begun)
             }
             ClientRequest::ReturnDeliveries {
@@ -626,6 +637,12 @@ impl Engine {
                     .into_iter()
                     .map(|place| self.queues.first_of_group(place).unwrap_or(Sequence::ZERO));
                 at_once(Answer::Positions(firsts.collect()))
+            }
+            DeadLetterRequest::SubscribersOfGroups(places) => {
+                let found = places
+                    .into_iter()
+                    .map(|place| self.queues.subscriber_of_group(place));
+                at_once(Answer::Subscribers(found.collect()))
             }
             DeadLetterRequest::List(listing) => {
                 let listed = status_handler!(self)

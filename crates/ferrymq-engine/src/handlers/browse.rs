@@ -385,7 +385,7 @@ impl BrowseHandler<'_> {
         let selected = p
             .walk
             .as_deref_mut()
-            .is_none_or(|walk| walk.confirm(sequence, &message.descriptor, &entry, step.now));
+            .is_none_or(|walk| walk.confirm(sequence, &message, &entry, step.now));
         if !selected || self.passes_over(&p, sequence, step.now) {
             return Err(p);
         }

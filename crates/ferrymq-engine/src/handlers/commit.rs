@@ -242,7 +242,7 @@ impl CommitHandler<'_> {
             Report::To { queue, message } => {
                 let bytes = memory_bytes(&message);
                 let write_bytes = (message.stored_length() as u64).saturating_add(ROW_BYTES);
-                self.put_in_unit(unit, queue, *message, bytes, write_bytes);
+                self.put_in_unit(unit, queue, *message, false, bytes, write_bytes);
             }
             Report::Nowhere(note) => {
                 self.transactions.note(unit, note);
@@ -255,11 +255,13 @@ impl CommitHandler<'_> {
         unit: UnitOfWorkId,
         queue: ObjectId,
         message: Message,
+        is_demoted: bool,
         bytes: u64,
         write_bytes: u64,
     ) {
         let sequence = self.journal.next_sequence();
-        let entry = new_entry(&message, sequence, State::Uncommitted);
+        let mut entry = new_entry(&message, sequence, State::Uncommitted);
+        entry.is_demoted = is_demoted;
         message_handler!(self).insert(queue, sequence, entry, Some(Arc::new(message)));
         self.transactions
             .add_put(self.queues, unit, queue, sequence, bytes, write_bytes);

@@ -10,7 +10,8 @@ use ferrymq_types::{
 
 use super::handler;
 use crate::api::{
-    ConnectionId, Failure, Get, Got, Reply, RequestId, Source, State, Step, envelope_bytes,
+    ClientReply, ConnectionId, Failure, Get, Got, Reply, RequestId, Source, State, Step,
+    envelope_bytes,
 };
 use crate::bodies::Bodies;
 use crate::catalog::Catalog;
@@ -229,7 +230,21 @@ impl GetHandler<'_> {
             self.not_found(step, id, p, last_change);
             return None;
         }
-        if q.awaits_settlement(sequence, p.holder, p.get.wait_until.is_none())
+        if q.is_keyed()
+            && let Some(holder) = &mut p.holder
+        {
+            self.transactions.update_style(&p.get, holder);
+        }
+        let awaits_settlement = q.awaits_settlement(sequence, p.holder, p.get.wait_until.is_none());
+        if awaits_settlement && p.taken.is_empty() && q.is_quiet(p.holder) {
+            step.reply(
+                id,
+                Position::ZERO,
+                Ok(Reply::Client(ClientReply::AwaitsSettlement)),
+            );
+            return None;
+        }
+        if awaits_settlement
             || self
                 .transactions
                 .breaks_isolation(self.queues, &p.get, p.queue, sequence, &entry)
@@ -374,12 +389,11 @@ impl GetHandler<'_> {
             return Some(Unfinished::Again(p));
         }
         entry.position = entry.position.max(q.predecessors_removed_at(sequence));
-        if let Some(walk) = p.walk.as_deref_mut() {
-            let descriptor = &found.message.descriptor;
-            if !walk.confirm(sequence, descriptor, &entry, step.now) {
-                self.unlock(queue, sequence);
-                return Some(Unfinished::Again(p));
-            }
+        if let Some(walk) = p.walk.as_deref_mut()
+            && !walk.confirm(sequence, &found.message, &entry, step.now)
+        {
+            self.unlock(queue, sequence);
+            return Some(Unfinished::Again(p));
         }
         if self.queues.is_poisoned(self.catalog, queue, &entry) {
             let row = match found.row {

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use ferrymq_objects::{Binding, DefaultInputUse, ModelQueue, Queue, Target};
+use ferrymq_authority::records_decide;
+use ferrymq_objects::{Binding, DefaultInputUse, DefinitionType, ModelQueue, Queue, Target};
 use ferrymq_selector::Selector;
 use ferrymq_types::{ObjectId, Position, QueueName, ReasonCode};
 
@@ -10,7 +11,7 @@ use super::handler;
 use crate::api::{
     Answer, ConnectionId, Failure, HandleId, ObjectName, OpenOptions, Opened, Reply, Step,
 };
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, NameFormat};
 use crate::connections::{Bound, Connections, QueueUse, check_open};
 use crate::dead_letters::DeadLetters;
 use crate::events::Events;
@@ -73,6 +74,7 @@ impl OpenHandler<'_> {
         let handle = self
             .topics
             .next_handle(self.catalog, self.connections, connection)?;
+        self.provide_target(step, connection, &mut name, options, dynamic_name)?;
         if let (Some(asked), Some(model)) = (dynamic_name, self.catalog.model(&name)) {
             let creator = (connection, handle);
             name = ObjectName::local(self.create(step, model, asked, creator)?);
@@ -82,7 +84,12 @@ impl OpenHandler<'_> {
             }
         }
         if name.queue_manager.is_none() {
-            provisioning_handler!(self).complete_name(step, &name.queue);
+            // Only a weak hash vouches for the end of a long name, so an application must not choose the profiles with it.
+            let is_trusted =
+                !(records_decide(self.catalog.qmgr()) && name.queue.reduced().is_cut());
+            if is_trusted {
+                provisioning_handler!(self).complete_name(step, &name.queue);
+            }
         }
         let mut opened = Opened {
             handle,
@@ -117,6 +124,35 @@ impl OpenHandler<'_> {
         Ok((after, Reply::Opened(opened)))
     }
 
+    /// Creates a dead-letter, expiry or poison queue that is opened before its first message. If an AMQP channel asks for one from its
+    /// `AUTOQ` model, it takes the model's place in `name`, and its source need not exist.
+    fn provide_target(
+        &mut self,
+        step: &mut Step<'_>,
+        connection: ConnectionId,
+        name: &mut ObjectName,
+        options: OpenOptions,
+        dynamic_name: Option<&str>,
+    ) -> Result<(), Failure> {
+        let is_jms = self.connections.is_jms(connection);
+        if is_jms
+            && let Some(Ok(asked)) = dynamic_name.map(QueueName::new)
+            && self.catalog.model(name).is_some()
+            && let Some(usage) = self.catalog.qmgr().usage_by_policy(&asked)
+        {
+            provisioning_handler!(self).create_target(step, &asked, usage)?;
+            *name = ObjectName::local(asked);
+            return Ok(());
+        }
+        // An AMQP channel inquires first, and would otherwise need authority for its model.
+        let reads = options.input.is_some() || options.browse || (is_jms && options.inquire);
+        let me = &self.catalog.qmgr().attributes.name;
+        if reads && name.queue_manager.as_ref().is_none_or(|it| it == me) {
+            provisioning_handler!(self).provide_target(step, &name.queue)?;
+        }
+        Ok(())
+    }
+
     /// Creates a dynamic queue. A JMS temporary queue is private to its creator.
     fn create(
         &mut self,
@@ -132,8 +168,16 @@ impl OpenHandler<'_> {
             model.template.share = true;
             model.template.default_input_use = DefaultInputUse::Shared;
         }
+        let user = self.connections.user(creator.0).unwrap_or_default();
+        let format = if is_private {
+            NameFormat::Jms
+        } else if model.template.definition_type == DefinitionType::TemporaryDynamic {
+            NameFormat::Native(user)
+        } else {
+            NameFormat::Counter
+        };
         if let Ok(name) = QueueName::new(asked.trim_end_matches(' '))
-            && self.catalog.is_reserved(&name, is_jms)
+            && self.catalog.is_reserved(&name, user, is_jms)
         {
             let text =
                 "the name is reserved for another application's temporary queue; choose another";
@@ -144,6 +188,7 @@ impl OpenHandler<'_> {
             step,
             &model,
             asked,
+            format,
             creator,
         )?;
         if is_private
@@ -171,7 +216,8 @@ impl OpenHandler<'_> {
         }
         let mut queue = None;
         if options.output || !reads {
-            queue = self.resolve_output(name, options, opened, bound)?;
+            let found = self.resolve_output(name, options, opened, bound);
+            queue = found.map_err(|why| self.catalog.explain_unknown(name, why))?;
         }
         if reads {
             let id = self.queues.resolve_input(self.catalog, name)?;

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use ferrymq_authority::is_own_queue_name;
 use ferrymq_objects::{Attributes, DefinitionType, LocalQueue, ModelQueue, Queue, Usage};
 use ferrymq_types::{
-    AttributeValue, Change, ObjectId, Position, QueueName, ReasonCode, Sequence, Timestamp,
+    ATTRIBUTE_MAX, AttributeValue, Change, MESSAGE_LENGTH_MAX, ObjectId, Position, QueueName,
+    ReasonCode, Sequence, Timestamp,
 };
 
 use super::handler;
 use crate::api::{ConnectionId, Failure, HandleId, Step};
-use crate::catalog::{Catalog, ID_BIT};
+use crate::catalog::{Catalog, ID_BIT, NameFormat};
 use crate::dead_letters::DeadLetters;
 use crate::events::Events;
 use crate::journal::Journal;
@@ -48,6 +49,7 @@ impl ProvisioningHandler<'_> {
         step: &mut Step<'_>,
         model: &ModelQueue,
         asked: &str,
+        format: NameFormat<'_>,
         creator: (ConnectionId, HandleId),
     ) -> Result<QueueName, Failure> {
         // Ours: the queue of a channel is defined, not made by an open.
@@ -64,7 +66,7 @@ impl ProvisioningHandler<'_> {
         if !is_temporary && !self.catalog.puts_allowed() {
             return Err(ReasonCode::STORAGE_MEDIUM_FULL.into());
         }
-        let (name, number) = self.dynamic_name(asked)?;
+        let (name, number) = self.dynamic_name(asked, format)?;
         if is_own_queue_name(self.catalog.qmgr(), &name) {
             return Err(Failure::of(ReasonCode::DYNAMIC_Q_NAME_ERROR, &name));
         }
@@ -117,6 +119,67 @@ impl ProvisioningHandler<'_> {
         Ok((definition, change))
     }
 
+    /// Makes a dead-letter, an expiry or a poison queue: a permanent dynamic one, which takes whatever comes.
+    pub(crate) fn add_off_queue(
+        &mut self,
+        name: QueueName,
+        usage: Usage,
+        now: Timestamp,
+    ) -> Result<(LocalQueue, Change), ReasonCode> {
+        let mut definition = LocalQueue::with_defaults(name);
+        definition.usage = usage;
+        definition.max_depth = ATTRIBUTE_MAX;
+        definition.max_message_length = MESSAGE_LENGTH_MAX;
+        definition.definition_type = DefinitionType::PermanentDynamic;
+        definition.base.altered = now;
+        definition.created = now;
+        self.add_dynamic(definition, now)
+    }
+
+    /// Creates `name` for a reader that comes before the first dead letter of an existing queue or subscription.
+    pub(crate) fn provide_target(
+        &mut self,
+        step: &mut Step<'_>,
+        name: &QueueName,
+    ) -> Result<(), Failure> {
+        let qmgr = self.catalog.qmgr();
+        let is_poison = name.is_poison_queue() && !qmgr.dead_letter_rules.is_empty();
+        let is_missing = (is_poison || !qmgr.redelivery.is_empty())
+            && !qmgr.queues.contains_key(name)
+            && (is_poison || is_own_queue_name(qmgr, name));
+        if is_missing && let Some(usage) = self.queues.usage_of_target(self.catalog, name) {
+            self.create_target(step, name, usage)?;
+        }
+        Ok(())
+    }
+
+    /// Creates and stores an empty queue for failed messages, unless the name leads to a queue already.
+    pub(crate) fn create_target(
+        &mut self,
+        step: &mut Step<'_>,
+        name: &QueueName,
+        usage: Usage,
+    ) -> Result<(), Failure> {
+        let qmgr = self.catalog.qmgr();
+        if qmgr.queues.contains_key(name) || qmgr.former_target(name).is_some() {
+            return Ok(());
+        }
+        let used = self
+            .queues
+            .iter()
+            .find_map(|q| qmgr.hashed_target(name, q.subscriber()?));
+        if let Some(used) = used {
+            let text = format!("the subscription keeps its queue {used}; use that name");
+            return Err(Failure::of(ReasonCode::UNKNOWN_OBJECT_NAME, name).explained(&text));
+        }
+        let (definition, change) = self
+            .add_off_queue(name.clone(), usage, step.now)
+            .map_err(|reason| Failure::of(reason, name))?;
+        let position = self.journal.write(step, vec![change]);
+        self.queues.changed(definition.base.id, position);
+        Ok(())
+    }
+
     /// Stores the application's name for a dynamic queue that was created under its adapted name.
     pub(crate) fn complete_name(&mut self, step: &mut Step<'_>, name: &QueueName) {
         if let Some(definition) = self.catalog.complete_name(name) {
@@ -127,7 +190,11 @@ impl ProvisioningHandler<'_> {
     }
 
     /// The name of a new dynamic queue, and a number that no other has.
-    pub(crate) fn dynamic_name(&mut self, asked: &str) -> Result<(QueueName, Sequence), Failure> {
+    pub(crate) fn dynamic_name(
+        &mut self,
+        asked: &str,
+        format: NameFormat<'_>,
+    ) -> Result<(QueueName, Sequence), Failure> {
         let asked = if asked.is_empty() {
             DEFAULT_NAME
         } else {
@@ -150,7 +217,10 @@ impl ProvisioningHandler<'_> {
         }
         loop {
             let number = self.journal.next_sequence();
-            let name = format!("{prefix}{:016X}", number.get());
+            let name = format!(
+                "{prefix}{}",
+                self.catalog.name_ending(format, number.get())?
+            );
             let name = QueueName::new(&name).map_err(|_| error())?;
             if !self.catalog.qmgr().queues.contains_key(&name) {
                 return Ok((name, number));

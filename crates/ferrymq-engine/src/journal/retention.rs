@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use ferrymq_types::{Timestamp, UnitOfWorkId};
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::api::ConnectionId;
 use crate::ordered::Ordered;
@@ -26,8 +27,7 @@ pub(crate) struct Producer(u64);
 impl Producer {
     /// Calls without a session count as one connection.
     pub(crate) fn new(user: &str, destination: u64, session: Option<ConnectionId>) -> Self {
-        let add = |sum: u64, byte| (sum ^ u64::from(byte)).wrapping_mul(0x0100_0193);
-        let user = user.bytes().fold(0, add);
+        let user = xxh3_64(user.as_bytes());
         let connection = session.map_or(0, |it| it.0 & CONNECTION_MASK);
         Self((user << 40) | ((destination & 0xff) << 32) | connection)
     }

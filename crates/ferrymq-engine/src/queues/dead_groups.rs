@@ -12,8 +12,8 @@ use std::sync::Arc;
 use ferrymq_deadletter::cause_hash;
 use ferrymq_objects::Usage;
 use ferrymq_types::{
-    DeadLetterHeader, MessageDescriptor, MessageId, ObjectId, Position, QueueName, ReasonCode,
-    Sequence, Timestamp,
+    DeadLetter, MessageDescriptor, MessageId, ObjectId, Position, QueueName, ReasonCode, Sequence,
+    Subscriber, Timestamp,
 };
 
 use super::Queues;
@@ -31,7 +31,13 @@ use crate::ordered::Ordered;
 pub(crate) const HEADERLESS: &str = "no dead-letter header";
 
 /// What causes have in common (`None` for the others), reason, and origin: in this order, since the first is what most differ by.
-type Key = (Option<u64>, u32, Arc<str>, Arc<str>);
+type Key = (
+    Option<u64>,
+    u32,
+    Arc<str>,
+    Arc<str>,
+    Option<Arc<Subscriber>>,
+);
 
 #[derive(Debug)]
 struct Group {
@@ -72,6 +78,7 @@ impl Known {
                 ReasonCode::NONE.get(),
                 "".into(),
                 "".into(),
+                None,
             ),
             cause: HEADERLESS.to_owned(),
             time,
@@ -79,38 +86,23 @@ impl Known {
     }
 
     pub(super) fn origin_and_reason(&self) -> (Option<QueueName>, ReasonCode) {
-        let (_, reason, queue, _) = &self.key;
+        let (_, reason, queue, ..) = &self.key;
         (QueueName::new(queue).ok(), ReasonCode::new(*reason))
     }
 
-    /// From the record of a message, or the header that another queue manager put in front of it; `None` if it is not dead.
+    /// `None` if the message is not a dead letter.
     pub(crate) fn of(descriptor: &MessageDescriptor, header: &[u8]) -> Option<Self> {
-        if let Some(death) = descriptor.failure.as_ref().and_then(|f| f.current.as_ref()) {
-            return Some(Self {
-                key: (
-                    Some(death.cause_hash),
-                    death.reason.get(),
-                    (&death.queue).into(),
-                    (&death.queue_manager).into(),
-                ),
-                cause: death.cause.clone(),
-                time: death.time,
-            });
-        }
-        if descriptor.format != MessageDescriptor::FORMAT_DEAD_LETTER_HEADER {
-            return None;
-        }
-        let header = DeadLetterHeader::read(header).ok()?;
-        let time = header.time().unwrap_or(descriptor.put_time);
+        let dead = DeadLetter::of(descriptor, header)?;
         Some(Self {
             key: (
-                Some(0),
-                header.reason.get(),
-                header.destination_queue.into(),
-                header.destination_queue_manager.into(),
+                Some(dead.cause_hash()),
+                dead.reason().get(),
+                dead.queue().into(),
+                dead.queue_manager().into(),
+                dead.subscriber().cloned().map(Arc::new),
             ),
-            cause: String::new(),
-            time,
+            cause: dead.cause().unwrap_or_default().to_owned(),
+            time: dead.time().unwrap_or(descriptor.put_time),
         })
     }
 }
@@ -136,15 +128,15 @@ impl DeadGroups {
         if self.groups.len() < DEAD_GROUPS_MAX {
             return self.add(key, cause);
         }
-        let (_, reason, queue, queue_manager) = key;
-        let others = (None, reason, queue, queue_manager);
+        let (_, reason, queue, queue_manager, subscriber) = key;
+        let others = (None, reason, queue, queue_manager, subscriber);
         if let Some(number) = self.numbers.get(&others) {
             return *number;
         }
         if self.groups.len() < DEAD_GROUPS_MAX.saturating_mul(2) {
             return self.add(others, String::new());
         }
-        let rest = (None, ReasonCode::NONE.get(), "".into(), "".into());
+        let rest = (None, ReasonCode::NONE.get(), "".into(), "".into(), None);
         match self.numbers.get(&rest) {
             Some(number) => *number,
             None => self.add(rest, String::new()),
@@ -256,7 +248,7 @@ impl DeadGroups {
         let from = after.map_or(Unbounded, Excluded);
         self.groups.range((from, Unbounded)).map(|(number, group)| {
             let oldest = self.first(*number).unwrap_or(Timestamp::ZERO);
-            let (cause_hash, reason, origin_queue, queue_manager) = &group.key;
+            let (cause_hash, reason, origin_queue, queue_manager, _) = &group.key;
             DeadGroup {
                 queue: queue.name.clone(),
                 place: (queue.id, *number),
@@ -271,12 +263,19 @@ impl DeadGroups {
         })
     }
 
-    /// For each group: the origin queue, its queue manager, and the times of the dead letters to which retention applies.
+    /// For each group: the origin queue, its queue manager and subscription, and the times of the dead letters to which retention applies.
     pub(crate) fn retained(
         &self,
-    ) -> impl Iterator<Item = (&str, &str, impl Iterator<Item = Timestamp>)> {
+    ) -> impl Iterator<
+        Item = (
+            &str,
+            &str,
+            Option<&Subscriber>,
+            impl Iterator<Item = Timestamp>,
+        ),
+    > {
         self.groups.iter().map(move |(number, group)| {
-            let (_, _, queue, queue_manager) = &group.key;
+            let (_, _, queue, queue_manager, subscriber) = &group.key;
             let times = self
                 .oldest_first(*number)
                 .filter(move |(_, sequence)| {
@@ -285,7 +284,7 @@ impl DeadGroups {
                         .is_some_and(Attention::is_restored)
                 })
                 .map(|(time, _)| time);
-            (&**queue, &**queue_manager, times)
+            (&**queue, &**queue_manager, subscriber.as_deref(), times)
         })
     }
 
@@ -368,6 +367,15 @@ impl Queues {
             .range(Included((number, Sequence::ZERO)))
             .next()?;
         (group == number).then_some(sequence)
+    }
+
+    pub(crate) fn subscriber_of_group(
+        &self,
+        (queue, number): DeadGroupPlace,
+    ) -> Option<Arc<Subscriber>> {
+        let dead = self.by_id.get(&queue)?.dead.as_ref()?;
+        let (.., subscriber) = &dead.groups.get(&number)?.key;
+        subscriber.clone()
     }
 
     /// A page of the groups of dead messages, queue by queue.
@@ -458,7 +466,7 @@ mod tests {
 
     fn known(origin: &str, cause: u64, time: u64) -> Known {
         Known {
-            key: (Some(cause), 2362, origin.into(), "QM1".into()),
+            key: (Some(cause), 2362, origin.into(), "QM1".into(), None),
             cause: format!("cause {cause}"),
             time: Timestamp::from_millis(time),
         }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ferrymq_deadletter::Schedule;
 use ferrymq_objects::{DeliveryOrder, Redelivery};
 use ferrymq_types::{MessageId, ObjectId, Position, Sequence, Timestamp};
 
@@ -14,6 +15,18 @@ use crate::catalog::Catalog;
 use crate::limits::{CHANGES_PER_WRITE_SET, ENDLESS_DELAY_MIN};
 
 impl Queues {
+    /// The delays of a queue. One that keeps failed messages without a limit always has some, or its consumer would spin.
+    pub(crate) fn schedule(&self, catalog: &Catalog, queue: ObjectId) -> Option<Schedule> {
+        let q = self.by_id.get(&queue)?;
+        let given = q.redelivery.as_deref().map(|policy| policy.schedule);
+        let would_spin = q.keeps_expired
+            && given.is_none_or(|schedule| !schedule.delays())
+            && self.threshold(catalog, queue).is_none();
+        would_spin
+            .then_some(Redelivery::LAST_QUEUE_SCHEDULE)
+            .or(given)
+    }
+
     /// How long a message waits after a failure before it is delivered again; `None`: not at all.
     pub(crate) fn redelivery_delay(
         &self,
@@ -22,11 +35,8 @@ impl Queues {
         message: &MessageId,
         failures: u32,
     ) -> Option<Duration> {
-        let redelivery = self.by_id.get(&queue)?.redelivery.as_deref()?;
-        if !redelivery.schedule.delays() {
-            return None;
-        }
-        let delay = redelivery.schedule.delay(message, failures);
+        let schedule = self.schedule(catalog, queue).filter(Schedule::delays)?;
+        let delay = schedule.delay(message, failures);
         let delay = match self.threshold(catalog, queue) {
             Some(_) => delay,
             None => delay.max(ENDLESS_DELAY_MIN),

@@ -27,6 +27,8 @@ pub(crate) enum Leaving {
     TakenBack(Option<Timestamp>),
     /// It waits for a channel of a cluster that is in trouble.
     Rerouted,
+    /// It is a demoted dead letter, and returns to its queue as a stored one.
+    Stored,
 }
 
 /// Why a held message is still on its queue.

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use ferrymq_objects::{ExpiryAction, Redelivery, Usage};
+use ferrymq_objects::{ExpiryAction, QueueManager, Redelivery, Usage};
 use ferrymq_types::{
-    MessageDescriptor, MessageRow, ObjectId, QueueManagerName, QueueName, Sequence, Timestamp,
-    TransmissionHeader,
+    MessageDescriptor, MessageRow, ObjectId, QueueManagerName, QueueName, Sequence, Subscriber,
+    Timestamp, TransmissionHeader,
 };
 
 use super::Queues;
@@ -15,6 +15,18 @@ use crate::limits::RELEASES_MAX;
 
 /// A queue, and its queue manager.
 pub(crate) type Place = (QueueName, QueueManagerName);
+
+/// The policy for the dead letters of a queue or subscription that no longer exists.
+pub(super) fn policy_of_deleted(
+    qmgr: &QueueManager,
+    name: &QueueName,
+    subscriber: Option<&Subscriber>,
+) -> Option<Redelivery> {
+    match subscriber {
+        Some(subscriber) => qmgr.redelivery_for_subscription(name, Usage::Normal, subscriber),
+        None => qmgr.redelivery_for(name.as_str(), Usage::Normal),
+    }
+}
 
 impl Queues {
     /// How many failed deliveries take a message off a queue: `BOTHRESH`, or what the policies say. None on the queues that keep what
@@ -89,10 +101,29 @@ impl Queues {
         queue: ObjectId,
         to: Option<&Place>,
     ) -> Option<Redelivery> {
-        match to {
-            Some((name, _)) => catalog.qmgr().redelivery_for(name.as_str(), Usage::Normal),
-            None => self.by_id.get(&queue)?.redelivery.as_deref().cloned(),
+        if let Some((name, _)) = to {
+            return catalog.qmgr().redelivery_for(name.as_str(), Usage::Normal);
         }
+        let q = self.by_id.get(&queue)?;
+        match q.subscriber() {
+            // Its targets depend on which queues exist now.
+            Some(_) => q.policy_under(catalog.qmgr()),
+            None => q.redelivery.as_deref().cloned(),
+        }
+    }
+
+    /// The use of `name`, if the failed or expired messages of an existing queue or subscription go there.
+    pub(crate) fn usage_of_target(&self, catalog: &Catalog, name: &QueueName) -> Option<Usage> {
+        let qmgr = catalog.qmgr();
+        let mut sources = self.iter().filter(|q| !self.is_last(catalog, q.id()));
+        let Some(origin) = name.poison_origin() else {
+            return sources.find_map(|q| q.redelivery()?.usage_of_target(name.as_str()));
+        };
+        let exists = sources.any(|q| match q.subscriber() {
+            Some(subscriber) => qmgr.subscription_label(subscriber).as_str() == origin,
+            None => q.name().as_str() == origin,
+        });
+        exists.then_some(Usage::Poison)
     }
 
     /// Whether a message whose time has passed failed before, where somebody said what becomes of such: then it is dead, not expired.
@@ -158,24 +189,28 @@ impl Queues {
         catalog: &Catalog,
         queue: &str,
         queue_manager: &str,
+        subscriber: Option<&Subscriber>,
     ) -> Option<Duration> {
         let is_here =
             queue_manager.is_empty() || queue_manager == catalog.qmgr().attributes.name.as_str();
-        self.kept_for(catalog, &QueueName::new(queue).ok().filter(|_| is_here)?)
+        self.kept_for(
+            catalog,
+            &QueueName::new(queue).ok().filter(|_| is_here)?,
+            subscriber,
+        )
     }
 
     /// How long dead messages of a queue are kept. `DLQEXPIRY`.
-    pub(crate) fn kept_for(&self, catalog: &Catalog, name: &QueueName) -> Option<Duration> {
+    pub(crate) fn kept_for(
+        &self,
+        catalog: &Catalog,
+        name: &QueueName,
+        subscriber: Option<&Subscriber>,
+    ) -> Option<Duration> {
         let known = catalog.local(name).ok().and_then(|id| self.by_id.get(&id));
         match known {
             Some(q) => q.redelivery.as_ref()?.dead_letter_expiry,
-            // The queue is gone; what was said of it holds for what it left.
-            None => {
-                catalog
-                    .qmgr()
-                    .redelivery_for(name.as_str(), Usage::Normal)?
-                    .dead_letter_expiry
-            }
+            None => policy_of_deleted(catalog.qmgr(), name, subscriber)?.dead_letter_expiry,
         }
     }
 

@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use ferrymq_objects::{DeliveryOrder, ExpiryAction, QueueManager, Redelivery, Usage};
-use ferrymq_types::{MessageRow, QueueName, Timestamp};
+use ferrymq_types::{MessageRow, QueueName, Subscriber, Timestamp};
 
 use super::Queues;
+use super::policy::policy_of_deleted;
 use super::queue::QueueState;
 use crate::api::{REMOVED_QUEUE, State};
 use crate::catalog::Catalog;
@@ -20,13 +21,15 @@ impl Queues {
     ) -> Vec<(QueueName, u64)> {
         let rules_differ = proposed.dead_letter_rules != catalog.qmgr().dead_letter_rules;
         let policies_differ = proposed.redelivery != catalog.qmgr().redelivery;
-        let retention_differs = |origin: &str| match QueueName::new(origin) {
-            Ok(origin) => {
-                self.kept_for(catalog, &origin) != self.kept_under(catalog, proposed, &origin)
-            }
-            // The overflow group has several origins.
-            Err(_) => true,
-        };
+        let retention_differs =
+            |origin: &str, subscriber: Option<&Subscriber>| match QueueName::new(origin) {
+                Ok(origin) => {
+                    self.kept_for(catalog, &origin, subscriber)
+                        != self.kept_under(catalog, proposed, &origin, subscriber)
+                }
+                // The overflow group has several origins.
+                Err(_) => true,
+            };
         let is_affected = |q: &&QueueState| {
             let Some(definition) = q.definition() else {
                 return false;
@@ -36,7 +39,7 @@ impl Queues {
                     || q.policy_under(proposed).as_ref() != q.redelivery()
                     || q.dead().is_some_and(|dead| {
                         dead.retained()
-                            .any(|(origin, ..)| retention_differs(origin))
+                            .any(|(origin, _, subscriber, _)| retention_differs(origin, subscriber))
                     })
             };
             q.depth() > 0
@@ -57,10 +60,11 @@ impl Queues {
         catalog: &Catalog,
         proposed: &QueueManager,
         name: &QueueName,
+        subscriber: Option<&Subscriber>,
     ) -> Option<Duration> {
         let policy = match catalog.local(name).ok().and_then(|id| self.by_id.get(&id)) {
             Some(q) => q.policy_under(proposed),
-            None => proposed.redelivery_for(name.as_str(), Usage::Normal),
+            None => policy_of_deleted(proposed, name, subscriber),
         };
         policy?.dead_letter_expiry
     }

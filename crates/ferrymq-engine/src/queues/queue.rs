@@ -6,7 +6,7 @@ use std::ops::Bound;
 use ferrymq_objects::{DefinitionType, DeliverySequence, LocalQueue, Queue, Redelivery};
 use ferrymq_types::{
     AttributeValue, Change, ChannelName, MessageId, ObjectId, Position, Priority, QueueName,
-    QueueRow, Sequence, Timestamp,
+    QueueRow, Sequence, Subscriber, Timestamp,
 };
 
 use super::criteria::Wanted;
@@ -20,7 +20,6 @@ use super::marks::Marks;
 use super::performance::Performance;
 use super::read_ahead::ReadAhead;
 use super::ready_index::RestingMessages;
-use super::subscription_policy::SubscriptionNames;
 use super::suspects::Suspects;
 use super::trigger::Trigger;
 use super::waiters::Waiters;
@@ -94,7 +93,7 @@ pub(crate) struct QueueState {
     /// What redelivery policies say of it.
     pub(super) redelivery: Option<Box<Redelivery>>,
     /// Set for the queue of a managed subscription.
-    pub(super) subscription: Option<Box<SubscriptionNames>>,
+    pub(super) subscription: Option<Box<Subscriber>>,
     pub(super) full_reported: bool,
     pub(super) read_ahead: Option<ReadAhead>,
     /// Messages that came here from elsewhere do not expire here (invariant D7): a dead-letter or backout queue.

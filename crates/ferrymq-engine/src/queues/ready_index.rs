@@ -46,6 +46,9 @@ const REPORTS_EXPIRY: u8 = 8;
 /// It failed before it came to its queue.
 const FAILED: u8 = 16;
 
+/// See [`Entry::is_demoted`].
+const DEMOTED: u8 = 32;
+
 /// What few messages have.
 #[derive(Debug, Clone, Copy)]
 struct Special {
@@ -164,6 +167,7 @@ impl RestingMessages {
                 } else {
                     0
                 }
+                | if entry.is_demoted { DEMOTED } else { 0 }
                 | if entry.failed { FAILED } else { 0 },
         };
         let Some(rank) = self.ranks.get_mut(usize::from(key.rank)) else {
@@ -403,6 +407,7 @@ fn entry_of(
         journaled_count: special.journaled_count,
         priority: resting.priority,
         persistence,
+        is_demoted: resting.marks & DEMOTED != 0,
         reports_expiry: resting.marks & REPORTS_EXPIRY != 0,
         failed: resting.marks & FAILED != 0,
         due: None,

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
-use ferrymq_selector::MessageFields;
+use ferrymq_selector::QueuedFields;
 use ferrymq_types::{ObjectId, Timestamp};
 
 use super::Claim;
@@ -219,7 +219,7 @@ impl Demand {
     }
 
     /// The strongest claim of a consumer on a message.
-    pub(super) fn claim(&self, queue: ObjectId, message: &MessageFields<'_>) -> Option<Claim> {
+    pub(super) fn claim(&self, queue: ObjectId, message: &QueuedFields<'_>) -> Option<Claim> {
         ConsumerFilter::matching(self.interests.get(&queue)?, message)
             .map(|(filter, interest)| Claim::of(filter, interest.keeps))
             .max()

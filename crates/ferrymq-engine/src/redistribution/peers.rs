@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use ferrymq_selector::MessageFields;
+use ferrymq_selector::QueuedFields;
 use ferrymq_types::{ChannelName, CorrelationId, ObjectId, QueueManagerName, QueueName, Timestamp};
 
 use super::Claim;
@@ -53,7 +53,7 @@ struct Credit {
 #[derive(Debug)]
 pub(crate) struct Wish<'a> {
     /// The message, or the first of the group.
-    pub(crate) message: MessageFields<'a>,
+    pub(crate) message: QueuedFields<'a>,
     /// Bytes of the longest message.
     pub(crate) length: u32,
     /// A consumer of all messages has no claim on it.
@@ -221,7 +221,7 @@ impl Peers {
         here: Option<Claim>,
         must_leave: bool,
     ) -> Choice {
-        let descriptor = wish.message.descriptor;
+        let descriptor = wish.message.descriptor();
         let candidates = self.usable(queue).filter_map(|(name, member, credit)| {
             let claim = ConsumerFilter::matching(&credit.offer.consumers, &wish.message)
                 .filter(|(filter, _)| !(wish.is_addressed && filter.is_any()))

@@ -10,9 +10,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use ferrymq_selector::{MessageFields, Selector};
+use ferrymq_selector::{QueuedFields, Selector};
 use ferrymq_types::{
-    MessageDescriptor, MessageRow, ObjectId, Position, QueueName, ReasonCode, Sequence, Timestamp,
+    Message, MessageDescriptor, MessageRow, ObjectId, Position, QueueName, ReasonCode, Sequence,
+    Timestamp,
 };
 
 use super::Requests;
@@ -89,28 +90,37 @@ impl Walk {
         self.examined
     }
 
-    fn judge(&mut self, descriptor: &MessageDescriptor, entry: &Entry, now: Timestamp) -> bool {
+    fn judge(
+        &mut self,
+        descriptor: &MessageDescriptor,
+        header: &[u8],
+        entry: &Entry,
+        now: Timestamp,
+    ) -> bool {
         self.examined = self.examined.saturating_add(1);
-        self.selector.matches(&MessageFields {
+        self.selector.matches(&QueuedFields::new(
             descriptor,
-            backout_count: descriptor.backouts(entry.backout_count),
+            header,
+            entry.backout_count,
             now,
-        })
+        ))
     }
 
     /// Whether a message that was read matches. One that does not is passed over from now on.
     pub(crate) fn confirm(
         &mut self,
         sequence: Sequence,
-        descriptor: &MessageDescriptor,
+        message: &Message,
         entry: &Entry,
         now: Timestamp,
     ) -> bool {
-        let matches = self.selector.matches(&MessageFields {
-            descriptor,
-            backout_count: descriptor.backouts(entry.backout_count),
+        let fields = QueuedFields::new(
+            &message.descriptor,
+            message.front(),
+            entry.backout_count,
             now,
-        });
+        );
+        let matches = self.selector.matches(&fields);
         if matches {
             self.verdicts.remove(&sequence);
         } else {
@@ -320,7 +330,7 @@ impl Requests {
                     && let Some(verdict) = walk.verdicts.get(&sequence)
                     && *verdict
                 {
-                    let verdict = walk.judge(&row.descriptor, &entry, now);
+                    let verdict = walk.judge(&row.descriptor, &row.header, &entry, now);
                     walk.verdicts.insert(sequence, verdict);
                 }
             }
@@ -421,7 +431,7 @@ pub(crate) fn walk_on(
         let verdict = match walk.verdicts.get(&key.sequence) {
             Some(verdict) => *verdict,
             None => match bodies.get(key.sequence) {
-                Some(message) => walk.judge(&message.descriptor, &entry, now),
+                Some(message) => walk.judge(&message.descriptor, message.front(), &entry, now),
                 None => {
                     return Walked::Rows(rows_to_read(
                         bodies, queues, queue, wanted, rejected, walk,

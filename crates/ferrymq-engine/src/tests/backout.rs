@@ -189,7 +189,12 @@ fn the_dead_letter_queue_has_no_threshold_of_its_own() {
     let mut w = World::new();
     w.alter_local("DLQ", |q| q.backout_threshold = 1);
     w.put(put("DLQ", "x"));
-    fail(&mut w, "DLQ", 3, 1);
+    for number in 1..=3 {
+        w.begin(C1, unit(number));
+        w.get_in("DLQ", unit(number));
+        w.back_out(C1, unit(number));
+        w.pass(Duration::from_secs(60));
+    }
     assert_eq!(w.depth("DLQ"), 1);
 }
 

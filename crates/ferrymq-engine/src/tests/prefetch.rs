@@ -14,6 +14,16 @@ pub(super) fn prefetch(w: &mut World, queue: &str, number: u8) -> RequestId {
     fetch(w, queue, number)
 }
 
+/// Begins unit of work `number` for a JMS consumer.
+pub(super) fn jms(w: &mut World, number: u8, is_transacted: bool) {
+    let begin = ClientRequest::BeginJmsPrefetch {
+        id: unit(number),
+        is_transacted,
+        shares_keys_with: None,
+    };
+    w.done(C1, Request::Client(begin));
+}
+
 pub(super) fn fetch(w: &mut World, queue: &str, number: u8) -> RequestId {
     let get = Get {
         many: Some(Many {
@@ -92,6 +102,47 @@ fn no_sequence_of_interruptions_moves_a_prefetched_message() {
             assert_eq!(w.browse_texts("B"), ["0", "1", "2"], "{threshold} {order}");
             assert!(counts(&mut w).iter().all(|count| *count < threshold));
         }
+    }
+}
+
+#[test]
+fn regression_a_restart_marks_a_returned_prefetch_only_if_it_may_have_been_shown() {
+    for (threshold, perhaps_shown) in [(1, false), (1, true), (2, false), (2, true)] {
+        let mut w = three_messages(threshold);
+        prefetch(&mut w, "B", 1);
+        return_all(&mut w, 1, perhaps_shown);
+        w.crash();
+        let request = prefetch(&mut w, "B", 2);
+        let Some((_, Ok(Reply::GotMany(got)))) = w.replies.get(&request) else {
+            panic!("nothing was delivered");
+        };
+        assert_eq!(got[0].backout_count > 0, perhaps_shown, "{threshold}");
+    }
+}
+
+#[test]
+fn a_lost_jms_buffer_counts_once_and_a_lost_transaction_each_time() {
+    let interruptions: [fn(&mut World, u8); 3] = [
+        |w, _| w.disconnect(C1),
+        |w, _| w.crash(),
+        |w, number| {
+            return_all(w, number, true);
+            w.disconnect(C1);
+        },
+    ];
+    for (interrupt, of_first) in interruptions.into_iter().zip([5, 3, 3]) {
+        let mut w = three_messages(9);
+        for number in 1..=5 {
+            jms(&mut w, number, number > 3);
+            let request = fetch(&mut w, "B", number);
+            if number > 3 {
+                let (first, transaction) = (fetched(&w, request)[0], unit(number + 10));
+                w.begin(C1, transaction);
+                settle(&mut w, number, first, Settlement::Join(transaction));
+            }
+            interrupt(&mut w, number);
+        }
+        assert_eq!(counts(&mut w), [of_first, 1, 1]);
     }
 }
 

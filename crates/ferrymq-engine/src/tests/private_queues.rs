@@ -1,10 +1,11 @@
-//! Who may read temporary and subscription queues, and what happens to late replies.
+//! The temporary queues, subscriptions and producers of JMS connections: who may read them, and where replies go.
 
-use ferrymq_objects::Queue;
-use ferrymq_types::{AccountReason, ReasonCode};
+use ferrymq_objects::{ObjectKind, Queue};
+use ferrymq_types::{AccountReason, ReasonCode, TemporaryName};
 
+use super::cluster::{Bench, text};
 use super::dynamic::with_models;
-use super::harness::{C1, C2, World, alias, get, named, put_np, queue_name, unit};
+use super::harness::{C1, C2, World, alias, get, named, put_np, qmgr_name, queue_name, unit};
 use crate::{
     Browse, BrowseStep, ClientRequest, CloseOption, ConnectionId, Context, Event, Input, InputUse,
     JmsSubscription, Limits, Object, ObjectName, OpenOptions, Opened, Put, Reply, Request,
@@ -185,7 +186,7 @@ fn regression_no_wildcard_matches_a_temporary_topic() {
 
 #[test]
 fn regression_a_late_reply_is_discarded_if_either_side_uses_jms() {
-    for (jms, name, after_restart) in [(C1, "AMQP.*", 0), (C2, "", 0), (C2, "OWN.*", 2085)] {
+    for (jms, name) in [(C1, "AMQP.*"), (C1, "OWN.*"), (C2, ""), (C2, "OWN.*")] {
         let mut w = world(&[jms]);
         let queue = output(&mut w, C1, "TEMP", name).resolved_queue;
         let early = output(&mut w, C2, &queue, "").handle;
@@ -221,10 +222,7 @@ fn regression_a_late_reply_is_discarded_if_either_side_uses_jms() {
         );
         w.crash();
         connect_all(&mut w, &[jms]);
-        assert_eq!(
-            reason(&mut w, C2, Request::Put(reply(named(&queue)))),
-            after_restart
-        );
+        assert_eq!(reason(&mut w, C2, Request::Put(reply(named(&queue)))), 0);
         assert_eq!(
             reason(
                 &mut w,
@@ -245,4 +243,96 @@ fn a_native_requester_can_create_its_queue_again_and_native_replies_fail_until_t
     output(&mut w, SAME_USER, "TEMP", &queue);
     w.done_put(C2, Request::Put(reply(named(&queue))));
     assert_eq!(w.get_text(&queue), "reply");
+}
+
+#[test]
+fn regression_no_other_user_can_take_a_temporary_name_after_a_restart() {
+    for (jms, for_same_user) in [(&[C1][..], 2100), (&[], 0)] {
+        let mut w = world(jms);
+        let queue = output(&mut w, C1, "TEMP", "REPLY.*").resolved_queue;
+        w.crash();
+        connect_all(&mut w, &[]);
+        let create = |model| open(model, &queue, |it| it.browse = true);
+        assert_eq!(reason(&mut w, C2, create("TEMP")), 2100);
+        assert_eq!(reason(&mut w, C2, create("PERM")), 2100);
+        assert_eq!(reason(&mut w, SAME_USER, create("TEMP")), for_same_user);
+    }
+}
+
+#[test]
+fn a_temporary_name_of_release_0_2_is_reserved_and_takes_late_replies() {
+    let mut w = world(&[]);
+    output(&mut w, C1, "TEMP", "");
+    w.crash();
+    connect_all(&mut w, &[]);
+    let queue = "AMQP.0000000000000001";
+    assert_eq!(
+        reason(&mut w, C2, open("TEMP", queue, |it| it.browse = true)),
+        2100
+    );
+    assert_eq!(reason(&mut w, C2, Request::Put(reply(named(queue)))), 0);
+}
+
+#[test]
+fn regression_a_reply_for_another_member_is_routed_or_refused() {
+    let mut bench = super::redistribution::bench();
+    connect_all(&mut bench.w, &[C1]);
+    let of_jms = |qmgr| format!("AMQP.{}", TemporaryName::for_jms(&qmgr_name(qmgr), 4));
+    for (creator, stated) in [("QM2", ""), ("QM3", "QM1"), ("QM1", "")] {
+        let name = ObjectName::parse(&of_jms(creator), stated).unwrap();
+        bench
+            .w
+            .done_put(C1, Request::Put(reply(Object::Named(name))));
+    }
+    assert_eq!(bench.waiting(), [1, 1, 0]);
+
+    let native = format!(
+        "AMQ.{}",
+        TemporaryName::for_native(&qmgr_name("QM2"), "shop", 4)
+    );
+    for queue in [native, of_jms("OUTSIDE")] {
+        for request in [
+            Request::Put(reply(named(&queue))),
+            open(&queue, "", |it| it.output = true),
+        ] {
+            let (_, text) = bench.w.answer(C1, request).1.unwrap_err().into_parts();
+            assert!(text.unwrap().starts_with("another queue manager created"));
+        }
+    }
+}
+
+#[test]
+fn regression_a_jms_producer_goes_on_when_its_cluster_member_has_left() {
+    for (jms, expected) in [(&[C1][..], 0), (&[], 2041)] {
+        let mut bench = Bench::new();
+        connect_all(&mut bench.w, jms);
+        let in_cluster = [("CLUSTER", text("C"))];
+        bench.define("QM2", ObjectKind::LocalQueue, "BOUND", &in_cluster);
+        let handle = output(&mut bench.w, C1, "BOUND", "").handle;
+        bench.define("QM3", ObjectKind::LocalQueue, "BOUND", &in_cluster);
+        bench.delete("QM2", ObjectKind::ClusterReceiverChannel, "TO.QM2");
+        let put = Request::Put(reply(Object::Handle(handle)));
+        assert_eq!(reason(&mut bench.w, C1, put), expected);
+    }
+}
+
+#[test]
+fn regression_a_subscription_takes_a_long_selector_and_stores_it_from_version_13() {
+    for (version, durable, expected) in [(12, false, 0), (12, true, 9015), (13, true, 0)] {
+        let mut w = World::with(with_models(), Limits::default());
+        w.command_version = version;
+        connect_all(&mut w, &[C1]);
+        let mut wanted = Box::<JmsSubscription>::default();
+        (wanted.topic.string, wanted.durable) = ("prices".to_owned(), durable);
+        wanted.name = durable.then(|| "shop:name".to_owned());
+        wanted.selector = format!("region = '{}'", "x".repeat(20_000));
+        let attach = || Request::Client(ClientRequest::AttachSubscription(wanted.clone()));
+        assert_eq!(reason(&mut w, C1, attach()), expected);
+        if version == 13 {
+            w.crash();
+            connect_all(&mut w, &[C1]);
+            let answer = w.answer(C1, attach()).1;
+            assert!(matches!(answer, Ok(Reply::Subscribed(it)) if it.resumed));
+        }
+    }
 }

@@ -73,6 +73,7 @@ impl Checked {
             position: Position::new(chance.below(1 << 40)),
             expires_at: (chance.below(4) == 0)
                 .then(|| Timestamp::from_millis(chance.below(1 << 50))),
+            is_demoted: chance.below(4) == 0,
             reports_expiry: chance.below(4) == 0,
             failed: chance.below(4) == 0,
             due: None,

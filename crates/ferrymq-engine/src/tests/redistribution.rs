@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// QM1 to QM4 with the queue `U`, in the uniform cluster C.
-fn bench() -> Bench {
+pub(super) fn bench() -> Bench {
     let mut bench = Bench::new();
     bench.definitions.command_version = Command::VERSION;
     for qmgr in ["QM1", "QM2", "QM3", "QM4"] {

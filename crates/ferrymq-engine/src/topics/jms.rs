@@ -11,7 +11,7 @@ const SHARED: &str = "jms.shared";
 const NO_LOCAL: &str = "jms.no_local";
 
 /// Separates the names of non-durable subscriptions from those of durable ones.
-const NON_DURABLE_NAMES: &str = "SYSTEM.JMS.NDURABLE.";
+pub(super) const NON_DURABLE_NAMES: &str = "SYSTEM.JMS.NDURABLE.";
 
 /// The terms of a JMS subscription that `DEFINE SUB` has no attribute for.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -38,7 +38,7 @@ pub(crate) use names::{
 };
 pub use names::{TEMPORARY_TOPIC_PREFIX, is_temporary_topic};
 pub(crate) use retained::PERSISTENCE_PROPERTY;
-pub(crate) use subscription::{Origin, Subscription};
+pub(crate) use subscription::{Origin, Subscription, UNNAMED};
 
 /// Most subscriptions that applications have. Beyond: 9004.
 pub(crate) const SUBSCRIPTIONS_MAX: usize = 100_000;

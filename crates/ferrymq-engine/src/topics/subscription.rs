@@ -7,15 +7,19 @@ use ferrymq_objects::{KeptObject, SubscriptionTerms};
 use ferrymq_selector::{MessageFields, PublicationFields, Selector};
 use ferrymq_types::{
     AttributeValue, CorrelationId, MessageDescriptor, ObjectId, Position, QueueName, ReasonCode,
-    SubscriptionRow, Timestamp,
+    Subscriber, SubscriptionRow, Timestamp,
 };
 
+use super::jms::NON_DURABLE_NAMES;
 use super::matching::TopicPattern;
 use super::{JmsTerms, Topics};
 use crate::api::{ConnectionId, HandleId, ObjectName};
 use crate::catalog::Catalog;
 use crate::journal::account_name;
 use crate::queues::Queues;
+
+/// What a subscription is called that was given no name.
+pub(crate) const UNNAMED: &str = "SYSTEM.SUBSCRIPTION.";
 
 /// How a subscription came to be, which says how it ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,7 +68,9 @@ impl Subscription {
         let pattern = TopicPattern::new(terms.topic.as_str(), terms.schema);
         let selector = match terms.selector.as_str() {
             "" => None,
-            text => Some(Arc::new(Selector::parse(text).map_err(|e| e.reason())?)),
+            text => Some(Arc::new(
+                Selector::parse_for_consumer(text).map_err(|e| e.reason())?,
+            )),
         };
         Ok(Self {
             definition,
@@ -86,6 +92,21 @@ impl Subscription {
 
     pub(crate) fn name(&self) -> &str {
         self.definition.name.as_str()
+    }
+
+    /// The origin of its dead letters, with the name that the application gave it.
+    fn subscriber(&self) -> Subscriber {
+        let name = match self.name() {
+            name if self.is_durable() => name,
+            name if name.starts_with(UNNAMED) => "",
+            name => name.strip_prefix(NON_DURABLE_NAMES).unwrap_or(name),
+        };
+        let topic = self.terms.topic.to_string();
+        let mut subscriber = Subscriber::new(topic, name.to_owned(), self.is_durable());
+        if self.definition.has_fixed_user() {
+            subscriber.owner.clone_from(&self.terms.user);
+        }
+        subscriber
     }
 
     /// Whether it outlives a restart.
@@ -291,14 +312,17 @@ impl Topics {
         let Some(q) = queue.and_then(|queue| queues.get_mut(queue)) else {
             return;
         };
-        let topic = subscription
-            .terms
-            .topic
-            .as_str()
-            .trim_start_matches('/')
-            .replace('/', ".");
-        let durable_name = subscription.is_durable().then(|| subscription.name());
-        q.set_subscription(catalog.qmgr(), &topic, durable_name);
+        q.set_subscription(catalog.qmgr(), subscription.subscriber());
+    }
+
+    /// The managed queue of the subscription that now has this name, topic, owner and durability.
+    pub(crate) fn queue_of(&self, subscriber: &Subscriber) -> Option<&QueueName> {
+        let found = [NON_DURABLE_NAMES, ""]
+            .into_iter()
+            .filter_map(|prefix| self.number_of(&[prefix, &subscriber.name].concat()))
+            .filter_map(|number| self.subscription(number))
+            .find(|subscription| subscription.subscriber() == *subscriber)?;
+        found.managed.as_ref().map(|(_, queue)| queue)
     }
 
     pub(crate) fn count_delivery(&mut self, number: u64, now: Timestamp) {

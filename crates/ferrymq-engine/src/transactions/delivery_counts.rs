@@ -29,6 +29,13 @@ impl Transactions {
         if !entry.is_persistent() || entry.journaled_count >= count {
             return entry.position;
         }
+        if entry.backout_count > 0
+            && let Some(consumer) = self.unit(unit).filter(|it| it.jms.is_some())
+        {
+            // It is marked as redelivered already, and may get no further than the client's buffer.
+            consumer.defers_counts = true;
+            return entry.position;
+        }
         if queues.threshold(catalog, queue).is_none() {
             let due = step.now.saturating_add(DELIVERY_NOTE_DELAY);
             self.notes.push_back((due, queue, sequence));
@@ -55,6 +62,39 @@ impl Transactions {
         );
         queues.counted(queue, sequence, count, position);
         position
+    }
+
+    /// Journals the redeliveries of a JMS consumer that have joined a transaction, unless that is their last attempt.
+    pub(crate) fn note_joined(
+        &mut self,
+        catalog: &Catalog,
+        journal: &mut Journal,
+        queues: &mut Queues,
+        step: &mut Step<'_>,
+        (of, into): (UnitOfWorkId, UnitOfWorkId),
+        messages: &[Sequence],
+    ) {
+        if !self.get(of).is_some_and(|unit| unit.defers_counts) {
+            return;
+        }
+        for &sequence in messages {
+            if let Some(queue) = self
+                .get(into)
+                .and_then(|unit| Some(unit.gets.get(sequence)?.queue))
+                && let Some(entry) = queues.entry(queue, sequence)
+                && entry.backout_count > 0
+                && !queues.is_last_attempt(catalog, queue, entry.backout_count)
+            {
+                self.note_delivery(
+                    catalog,
+                    journal,
+                    queues,
+                    step,
+                    (into, queue, sequence),
+                    &entry,
+                );
+            }
+        }
     }
 
     /// Journals the deliveries that last.

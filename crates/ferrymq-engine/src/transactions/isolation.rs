@@ -57,6 +57,9 @@ enum End {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Seen {
     No,
+    /// It was in the buffer of a JMS client, which compares the count with its own redelivery limit. So this counts only once, to
+    /// mark the message as redelivered.
+    Buffered,
     Perhaps,
     Yes,
 }
@@ -82,12 +85,19 @@ impl UnitOfWork {
             ..
         } = self.deliveries;
         let report_may_be_lost = matches!(end, End::Disconnected { .. }) && !closed;
+        // A message that kills its listener is the first delivery of each new consumer, and its count must go on rising.
+        let may_have_killed = report_may_be_lost && self.shown.is_none() && locked.number == 1;
+        let perhaps = if self.jms.is_some() && !may_have_killed {
+            Seen::Buffered
+        } else {
+            Seen::Perhaps
+        };
         match self.shown {
             Some(shown) if locked.number <= shown => Seen::Yes,
             Some(shown) if report_may_be_lost && locked.number == shown.saturating_add(1) => {
-                Seen::Perhaps
+                perhaps
             }
-            None if unproven => Seen::Perhaps,
+            None if unproven => perhaps,
             None if !prefetched => Seen::Yes,
             None if end != End::Stopped => Seen::Perhaps,
             Some(_) | None => Seen::No,
@@ -270,6 +280,10 @@ pub(crate) fn blame(
     let failures = queues
         .entry(queue, sequence)
         .map_or(0, |entry| entry.backout_count);
+    if seen == Seen::Buffered && failures > 0 {
+        queues.suspect(catalog, queue, sequence, failures);
+        return false;
+    }
     if !queues.is_last_attempt(catalog, queue, failures) {
         queues.suspect(catalog, queue, sequence, failures.saturating_add(1));
         return true;

@@ -3,7 +3,7 @@
 use ferrymq_types::{ObjectId, ReasonCode, Sequence, UnitOfWorkId};
 
 use super::Transactions;
-use super::unit::LockedMessage;
+use super::unit::{LockedMessage, UnitOfWork};
 use crate::api::{ConnectionId, Failure, Get};
 use crate::queues::{Holder, Queues, Style};
 
@@ -11,25 +11,32 @@ use crate::queues::{Holder, Queues, Style};
 #[derive(Debug, Clone, Copy)]
 pub(super) struct JmsConsumer {
     style: Style,
+    /// Its [`Holder::unit`].
+    holder: UnitOfWorkId,
     /// Known from its first get.
     queue: Option<ObjectId>,
 }
 
-impl JmsConsumer {
-    pub(super) const fn queue(self) -> Option<ObjectId> {
-        self.queue
-    }
-}
-
 impl Transactions {
-    pub(crate) fn note_jms_consumer(&mut self, id: UnitOfWorkId, is_transacted: bool) {
+    pub(crate) fn note_jms_consumer(
+        &mut self,
+        id: UnitOfWorkId,
+        is_transacted: bool,
+        shares_keys_with: Option<UnitOfWorkId>,
+    ) {
         let style = if is_transacted {
             Style::JmsTransacted
         } else {
             Style::JmsAcknowledged
         };
+        let earlier = shares_keys_with.and_then(|it| self.get(it)?.jms);
+        let holder = earlier.map_or(id, |it| it.holder);
         if let Some(unit) = self.unit(id) {
-            unit.jms = Some(JmsConsumer { style, queue: None });
+            unit.jms = Some(JmsConsumer {
+                style,
+                holder,
+                queue: None,
+            });
         }
     }
 
@@ -42,13 +49,13 @@ impl Transactions {
         is_by_id: bool,
     ) -> Option<Holder> {
         let unit = get.syncpoint.filter(|_| !get.syncpoint_if_persistent)?;
-        let style = if get.many.is_none() {
-            Style::Pulls
+        let (unit, style) = if get.many.is_none() {
+            (unit, Style::Pulls)
         } else if let Some(jms) = &mut self.unit(unit)?.jms {
             jms.queue = Some(queue);
-            jms.style
+            (jms.holder, jms.style)
         } else {
-            Style::Prefetches
+            (unit, Style::Prefetches)
         };
         Some(Holder {
             unit,
@@ -57,10 +64,53 @@ impl Transactions {
         })
     }
 
+    pub(crate) fn is_jms_consumer(&self, id: UnitOfWorkId) -> bool {
+        self.get(id).is_some_and(|unit| unit.jms.is_some())
+    }
+
+    /// A delivery of this unit of work joins a transaction. After a reconnect, that may be the first sign of a transacted JMS session.
+    pub(super) fn note_transacted(&mut self, queues: &mut Queues, id: UnitOfWorkId) {
+        if let Some(unit) = self.unit(id)
+            && let Some(jms) = &mut unit.jms
+            && jms.style == Style::JmsAcknowledged
+        {
+            jms.style = Style::JmsTransacted;
+            unit.shown = Some(0);
+            if let Some(queue) = jms.queue {
+                queues.release_keys(queue, jms.holder);
+            }
+        }
+    }
+
+    /// Applies [`Self::note_transacted`] to a get that began before it.
+    pub(crate) fn update_style(&self, get: &Get, holder: &mut Holder) {
+        if holder.style == Style::JmsAcknowledged
+            && let Some(jms) = get.syncpoint.and_then(|id| self.get(id)?.jms)
+        {
+            holder.style = jms.style;
+        }
+    }
+
     /// The consumer of this unit of work is settling messages.
-    pub(crate) fn note_settlement(&self, queues: &mut Queues, id: UnitOfWorkId, messages: usize) {
-        if let Some(queue) = self.get(id).and_then(|unit| unit.jms?.queue) {
-            queues.note_progress(queue, id, messages);
+    pub(crate) fn note_settlement(&self, queues: &mut Queues, id: UnitOfWorkId) {
+        if let Some(jms) = self.get(id).and_then(|unit| unit.jms)
+            && let Some(queue) = jms.queue
+        {
+            queues.note_progress(queue, jms.holder);
+        }
+    }
+
+    /// Frees the keys of a JMS consumer that has ended, unless another one shares them.
+    pub(super) fn release_keys(&self, queues: &mut Queues, ended: &UnitOfWork) {
+        if let Some(jms) = ended.jms
+            && let Some(queue) = jms.queue
+            && queues.get(queue).is_some_and(|q| q.is_keyed())
+        {
+            let others = self.units_of(ended.connection);
+            let mut consumers = others.into_iter().filter_map(|id| self.get(id)?.jms);
+            if !consumers.any(|it| it.holder == jms.holder && it.queue == jms.queue) {
+                queues.release_keys(queue, jms.holder);
+            }
         }
     }
 

@@ -24,7 +24,6 @@ use crate::connections::GroupMove;
 use crate::journal::{Journal, Note};
 use crate::limits::DELIVERY_NOTE_DELAY;
 use crate::queues::Queues;
-use keys::JmsConsumer;
 use unit::{LockedMessage, UnitOfWork, bytes_of_gets, properties_of};
 
 pub(crate) use isolation::{DELIVERED_MARK, Seen, blame, evidence_of};
@@ -200,6 +199,7 @@ impl Transactions {
         });
         self.check_unit_gets(catalog, into, messages.len(), reports)?;
         let locked = self.take_locked(of, messages)?;
+        self.note_transacted(queues, of);
         self.join_keys(queues, connection, into, &locked);
         self.give_locked(queues, into, locked);
         Ok((Position::ZERO, Reply::Done))
@@ -409,9 +409,7 @@ impl Transactions {
         let unit = self.units.remove(&id)?;
         self.units_by_connection.remove(&(unit.connection, id));
         self.unit_of_work_bytes = self.unit_of_work_bytes.saturating_sub(unit.bytes);
-        if let Some(queue) = unit.jms.and_then(JmsConsumer::queue) {
-            queues.release_keys(queue, id);
-        }
+        self.release_keys(queues, &unit);
         for locked in unit.gets.values() {
             queues.wake_isolated(locked.queue);
         }

@@ -41,6 +41,8 @@ pub(crate) struct UnitOfWork {
     pub(super) idleness: Idleness,
     pub(super) deliveries: Deliveries,
     pub(super) jms: Option<JmsConsumer>,
+    /// It has had a redelivery whose count is journaled only when that joins a transaction.
+    pub(super) defers_counts: bool,
     /// Puts and joins that were refused.
     pub(crate) failed_calls: u32,
     pub(crate) first_failure: Option<Box<Failure>>,
@@ -82,6 +84,7 @@ impl UnitOfWork {
             idleness: Idleness::default(),
             deliveries: Deliveries::default(),
             jms: None,
+            defers_counts: false,
             failed_calls: 0,
             first_failure: None,
             delays: BTreeMap::new(),

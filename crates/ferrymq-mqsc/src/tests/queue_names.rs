@@ -110,10 +110,36 @@ fn a_profile_that_covered_the_hash_still_beats_a_less_specific_one() {
 }
 
 #[test]
-fn policies_do_not_take_the_hash_for_a_word() {
+fn regression_a_policy_that_covered_the_hash_applies_until_one_names_the_queue() {
     let mut bench = Bench::new();
-    bench.must("DEFINE REDELIVERY('hr.*.*') MAXFAIL(3)");
-    assert_eq!(bench.max_failures("hr.pay-slips"), None);
+    for (pattern, failures) in [("hr.>", 2), ("hr.*.*", 3), ("hr.*", 4)] {
+        bench.must(&format!(
+            "DEFINE REDELIVERY('{pattern}') MAXFAIL({failures})"
+        ));
+        assert_eq!(bench.max_failures("hr.pay-slips"), Some(failures));
+    }
+}
+
+#[test]
+fn regression_a_queue_without_the_end_of_its_name_is_closed_if_a_profile_could_close_it() {
+    let adapted = mq(LONG);
+    let as_backout_queue = format!("BOQNAME('{adapted}')");
+    for (closed, attributes) in [("**.secret", ""), ("**.BACKOUT", &*as_backout_queue)] {
+        for is_named in [true, false] {
+            let mut bench = Bench::new();
+            bench.must(&format!("DEFINE QLOCAL('{adapted}')"));
+            bench.must(&format!("DEFINE QLOCAL(SOURCE) {attributes}"));
+            bench.set_open("**", true);
+            bench.set_open(closed, false);
+            assert!(!bench.is_open(LONG) && !bench.is_open(&adapted), "{closed}");
+            if is_named {
+                bench.must(&format!("ALTER QLOCAL('{LONG}')"));
+            } else {
+                bench.set_open(&adapted, true);
+            }
+            assert!(bench.is_open(LONG) && bench.is_open(&adapted), "{closed}");
+        }
+    }
 }
 
 #[test]
@@ -179,6 +205,13 @@ fn during_an_upgrade_only_mq_names_are_stored_and_checked() {
             "FMQ8050E",
         ),
         (&format!("ALTER QLOCAL('{LONG}')"), "FMQ8050E"),
+        (
+            &format!(
+                "DEFINE SUB(S) TOPICSTR('t') DEST(Q) SELECTOR('a IN (''{}'')')",
+                "x".repeat(11_000)
+            ),
+            "FMQ8050E",
+        ),
         (&format!("ALTER QMGR DEADQ('{LONG}')"), "FMQ8050E"),
     ];
     for (command, why) in newer {

@@ -1,5 +1,6 @@
 //! The attribute table of `SUB` objects.
 
+use ferrymq_selector::CONSUMER_SELECTOR_LENGTH_MAX;
 use ferrymq_types::PRIORITY_MAX;
 
 use super::KindTable;
@@ -46,7 +47,7 @@ attributes! {
     PUBAPPID: text(32) => sparse("");
     PUBPRTY: PRIORITY => sparse("ASPUB");
     REQONLY: YES_NO => sparse("NO");
-    SELECTOR: LONG => sparse("");
+    SELECTOR: text(CONSUMER_SELECTOR_LENGTH_MAX) => sparse("");
     SUBLEVEL: number(0, 9) => ignored("1", LEVELS);
     SUBSCOPE: words(&["ALL", "QMGR"]) => sparse("ALL");
     SUBUSER: text(64) => sparse("");

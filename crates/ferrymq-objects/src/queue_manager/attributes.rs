@@ -148,6 +148,7 @@ attributes! {
     STATMQI: SWITCH => ignored("OFF", STATISTICS);
     STATQ: SWITCH_ALL => ignored("OFF", STATISTICS);
     STRSTPEV: one_of::<Enabled>() => field(events.start_stop);
+    SUBDLQ: words(&["SUB", "TOPIC"]) => sparse("SUB").since(Command::VERSION_OF_TOPIC_DEAD_LETTERS);
     SUITEB: SUITES => ignored("NONE", CERTIFIED_MODES);
     SUSPEND: CLUSTERS => custom(suspended, suspend).since(Command::VERSION_OF_CLUSTERS);
     TREELIFE: number(0, 604_000) => ignored("1800", TREE);

@@ -114,6 +114,12 @@ impl QueueManagerAttributes {
         keys::CERTLABL.get(&self.kept)?.as_str()
     }
 
+    /// `SUBDLQ(TOPIC)`: the individual dead-letter and expiry queues of a subscription are named after its topic string alone.
+    #[must_use]
+    pub fn names_dead_letters_by_topic(&self) -> bool {
+        keys::SUBDLQ.text(&self.kept) == "TOPIC"
+    }
+
     /// `CHLEV`: whether a channel event is reported. `EXCEPTION` reports only those with `is_exception`.
     #[must_use]
     pub fn reports_channel_event(&self, is_exception: bool) -> bool {

@@ -271,8 +271,31 @@ impl RedeliveryPolicy {
         {
             return Err("DLQMODE(SHARED) needs DLQNAME".to_owned());
         }
+        // The policy of a shared dead-letter queue inherits that queue as a target, and never uses it. Release 0.2.0 refuses it.
+        let is_checked = |target: &OffQueue<'_>| {
+            policies.naming() == Naming::Mq || self.chooses_target(target.kind)
+        };
         targets(&policy.resolved(&name, policies.naming()))
+            .filter(is_checked)
             .try_for_each(|target| self.check_target(&name, &target, policies))
+    }
+
+    /// Whether it sets any part of that queue's name itself.
+    const fn chooses_target(&self, kind: Kind) -> bool {
+        match kind {
+            Kind::DeadLetter => {
+                self.dead_letter_mode.is_some()
+                    || self.dead_letter_name.is_some()
+                    || self.dead_letter_prefix.is_some()
+                    || self.dead_letter_suffix.is_some()
+            }
+            Kind::Expiry => {
+                self.expiry_action.is_some()
+                    || self.expiry_name.is_some()
+                    || self.expiry_prefix.is_some()
+                    || self.expiry_suffix.is_some()
+            }
+        }
     }
 
     /// Whether messages would come back from where this policy sends them.
@@ -285,6 +308,10 @@ impl RedeliveryPolicy {
         let OffQueue { name: to, kind } = target;
         // A pattern that names the first word is for such queues as well.
         let reaches = |p: &Self| p.pattern.matches(to) && p.pattern.names_first_word_of(to);
+        // Nothing is dead-lettered from there, so that is harmless. Release 0.2.0 refuses it.
+        if *to != name && reaches(self) && policies.naming() == Naming::Full {
+            return Ok(());
+        }
         if *to == name || reaches(self) {
             return Err(format!(
                 "the {} queue {to} would match the policy itself: choose another prefix or name",
@@ -397,6 +424,9 @@ fn owned<'a>(
     let name = &queue.base.name;
     let text = policies.naming().text(name);
     let usage = queue_manager.usage_of(queue);
+    if usage.is_last() && policies.naming() == Naming::Full {
+        return Vec::new();
+    }
     let Some(Merged { policy, .. }) = policies.merged(text, usage) else {
         return Vec::new();
     };

@@ -8,6 +8,8 @@ mod lookup;
 mod naming;
 pub(crate) mod pattern;
 mod policies;
+mod subscriptions;
+pub(crate) mod targets;
 
 use core::cmp::Reverse;
 use core::time::Duration;
@@ -225,6 +227,18 @@ pub struct Redelivery {
     pub expiry_queue: String,
 }
 
+impl Redelivery {
+    /// The delays on a queue that keeps failed messages, and has neither a threshold nor a policy with a delay.
+    pub const LAST_QUEUE_SCHEDULE: Schedule = Schedule {
+        initial: 1_000,
+        later: 1_000,
+        longest: 60_000,
+        backoff: Backoff::Exponential,
+        multiplier: 2_000,
+        jitter: 0,
+    };
+}
+
 /// A field of what all policies together say: keyword, value, and the pattern that it comes from, or [`BUILT_IN`].
 pub type EffectiveField = (&'static str, AttributeValue, String);
 
@@ -241,6 +255,7 @@ fn merged(name: &Subject<'_>, usage: Usage, policies: &[&RedeliveryPolicy]) -> O
         .copied()
         .filter(|p| name.matches(&p.pattern, usage))
         .collect();
+    name.prefer_own_name(&mut matching);
     matching.sort_by_key(|p| Reverse((name.is_exactly(&p.pattern), p.pattern.ranks())));
     if let Some(last) = matching.iter().position(|p| !p.merge) {
         matching.truncate(last.saturating_add(1));

@@ -3,11 +3,12 @@
 use ferrymq_types::QueueName;
 
 use super::lookup::overlapping;
+use super::subscriptions::TOPICS;
 use crate::{Command, ObjectMap, RedeliveryPattern, RedeliveryPolicy, Usage};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Naming {
-    /// The application's name, and the MQ name for patterns that were written for it.
+    /// The application's name, and the MQ name, so that the policies of release 0.2.0 still apply.
     Full,
     /// Only MQ names, as in release 0.2.0. Commands are checked so while such a node may apply them.
     Mq,
@@ -38,7 +39,7 @@ impl Naming {
 
     /// `text` need not be a queue name: it can be a topic, or the sample of a pattern.
     pub(super) fn subject(self, text: &str) -> Subject<'_> {
-        let is_queue = self == Self::Full && !text.starts_with("SYSTEM.TOPIC.");
+        let is_queue = self == Self::Full && !text.starts_with(TOPICS);
         let name = QueueName::new(text).ok();
         let adapted =
             name.filter(|name| is_queue && (name.has_two_forms() || name.stem().is_some()));
@@ -80,6 +81,20 @@ impl Subject<'_> {
         })
     }
 
+    /// Drops the `matching` policies that take the hash for one more word, if another was written for the application's name.
+    pub(super) fn prefer_own_name(&self, matching: &mut Vec<&RedeliveryPolicy>) {
+        let Some(name) = self.adapted.as_ref().filter(|name| name.has_two_forms()) else {
+            return;
+        };
+        let adapted = name.mq_name();
+        if matching.iter().any(|it| !it.pattern.matches(adapted)) {
+            matching.retain(|it| {
+                let matches = |form: &str| it.pattern.matches(form);
+                matches(name.as_str()) || name.is_pattern_for(adapted, it.pattern.as_str(), matches)
+            });
+        }
+    }
+
     pub(super) fn matches(&self, pattern: &RedeliveryPattern, usage: Usage) -> bool {
         let applies = |form: &str| {
             pattern.matches(form) && (!usage.keeps_failed() || pattern.names_first_word_of(form))
@@ -89,7 +104,7 @@ impl Subject<'_> {
             Some(stem) => {
                 self.is_exactly(pattern) || (pattern.as_str().contains('*') && applies(stem))
             }
-            None => name.is_pattern_for(name.mq_name(), pattern.as_str(), applies),
+            None => applies(name.mq_name()),
         };
         applies(self.text()) || self.adapted.as_ref().is_some_and(to_adapted)
     }

@@ -283,6 +283,22 @@ fn what_is_inherited_is_checked_with_what_inherits() {
 }
 
 #[test]
+fn a_policy_can_set_the_delays_of_dead_letter_and_expiry_queues() {
+    let mut world = World::new();
+    world.definitions.raise_version(Command::VERSION);
+    let individual = [("DLQMODE", w("INDIVIDUAL")), ("EXPACT", w("EXPIRYQ"))];
+    let delays = [("INITDELAY", n(300)), ("REDELAY", n(300))];
+    world.policy("EXP.>", &delays).unwrap();
+    world.policy(">", &individual).unwrap();
+    world.policy("DLQ.>", &delays).unwrap();
+    let shared = [("DLQMODE", w("SHARED")), ("DLQNAME", t("orders.dlq"))];
+    world.policy("orders.>", &shared).unwrap();
+    world.policy("orders.dlq", &delays).unwrap();
+    let own = world.refused("A", &[("DLQPREFIX", t(""))]);
+    assert!(own.contains("would match the policy itself"), "{own}");
+}
+
+#[test]
 fn policies_that_lead_into_each_other_are_refused() {
     let mut world = World::new();
     let to = |name: &str| [("DLQMODE", w("SHARED")), ("DLQNAME", t(name))];

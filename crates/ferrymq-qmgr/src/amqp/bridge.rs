@@ -5,8 +5,11 @@
 
 mod calls;
 mod consumer;
+mod jms_buffer;
+mod jms_sessions;
 mod links;
 mod presenter;
+mod presettled;
 mod puts;
 mod settlement;
 
@@ -26,6 +29,7 @@ use super::{error_of, is_outage, tell, try_again};
 use crate::application::{Answer, Call, Caller, Found, call_error};
 use crate::ids;
 use calls::{Calls, Pending};
+use jms_sessions::JmsSessions;
 use links::Link;
 use settlement::Joining;
 
@@ -57,6 +61,7 @@ pub(super) struct Bridge {
     compatibility: Arc<Compatibility>,
     client_id: String,
     is_qpid_jms: bool,
+    jms_sessions: JmsSessions,
     message_size_max: u32,
     calls: Calls,
     /// Unanswered calls that use a special address of another broker.
@@ -90,6 +95,7 @@ impl Bridge {
             compatibility,
             client_id: request.container_id.clone(),
             is_qpid_jms: request.is_qpid_jms(),
+            jms_sessions: JmsSessions::default(),
             message_size_max,
             calls: Calls::default(),
             caveats: BTreeMap::new(),
@@ -116,6 +122,9 @@ impl Bridge {
     pub(super) fn on_event(&mut self, peer: &mut Peer<'_>, event: Event) {
         if let Some(session) = event.session() {
             self.calls.enter_lane(session);
+        }
+        if self.is_qpid_jms {
+            self.follow_jms_session(&event);
         }
         let ends_transaction = matches!(event, Event::Discharged { .. } | Event::Abandoned(_));
         match event {
@@ -270,12 +279,18 @@ impl Bridge {
                     peer.settle(receipt, outcome);
                 }
             }
+            (Pending::Remove(link), None) => {
+                if let Some(consumer) = self.consumer(link) {
+                    consumer.removed();
+                }
+            }
             (Pending::Fetch(link), _) => self.fetched(peer, link, answer),
             // A settlement that failed is not confirmed: its messages return with the link.
             (
                 Pending::Attach(link)
                 | Pending::Create(link)
                 | Pending::Resume(link, _)
+                | Pending::Remove(link)
                 | Pending::Settle(link, _),
                 Some(error),
             ) => self.fail(peer, link, error),
@@ -291,6 +306,7 @@ impl Bridge {
     }
 
     fn fetched(&mut self, peer: &mut Peer<'_>, link: LinkId, answer: Answer) {
+        let may_probe = self.jms_sessions.hides_probes();
         let Some(consumer) = self.consumer(link) else {
             return;
         };
@@ -305,6 +321,11 @@ impl Bridge {
                 self.paused.insert(link);
                 return;
             }
+            Answer::AwaitsSettlement => {
+                consumer.await_settlement(may_probe);
+                self.paused.insert(link);
+                return;
+            }
             _ => Vec::new(),
         };
         consumer.fetched(messages, peer.caller.now());
@@ -316,8 +337,9 @@ impl Bridge {
 
     pub(super) fn resume_consumers(&mut self) {
         for link in std::mem::take(&mut self.paused) {
-            if let Some(consumer) = self.consumer(link) {
-                consumer.resume();
+            if let Some(consumer) = self.links.get_mut(&link).and_then(|it| it.consumer()) {
+                consumer.resume(&mut self.calls);
+                self.due.insert(link);
             }
         }
     }
@@ -325,8 +347,14 @@ impl Bridge {
     /// Sends what consumers have credit for, and fetches more.
     pub(super) fn serve_consumers(&mut self, peer: &mut Peer<'_>) {
         while let Some(link) = self.due.pop_first() {
-            let consumer = self.links.get_mut(&link).and_then(|it| it.consumer());
-            if let Some(Err(error)) = consumer.map(|it| it.serve(peer, &mut self.calls)) {
+            let Some(consumer) = self.links.get_mut(&link).and_then(|it| it.consumer()) else {
+                continue;
+            };
+            let served = consumer.serve(peer, &mut self.calls);
+            if consumer.needs_timer() {
+                self.paused.insert(link);
+            }
+            if let Err(error) = served {
                 self.fail(peer, link, error);
             }
         }

@@ -30,9 +30,9 @@ const FOREIGN_FIELDS: [&str; 11] = [
     "AMQSize",
     "AMQUserID",
     "AMQGroupID",
-    "_AMQ_ORIG_",
+    "_AMQ_ORIG_MESSAGE_ID",
+    "_AMQ_ORIG_ROUTING_TYPE",
     "JMSActiveMQ",
-    "dlqDeliveryFailureCause",
     "JMS_IBM_MQMD_",
 ];
 

@@ -94,7 +94,7 @@ impl Driver {
         let mut progress = self.take_answers(wire, cx)?;
         progress |= self.phase == Phase::Open && wire.read(cx);
         let events = self.take_events(wire);
-        self.poll_pause(cx);
+        progress |= self.poll_pause(cx);
         let mut peer = Peer::new(wire.connection(), self.answers.caller());
         if self.phase == Phase::Open {
             self.bridge.serve_consumers(&mut peer);
@@ -105,14 +105,17 @@ impl Driver {
         Ok(progress || events > 0)
     }
 
-    fn poll_pause(&mut self, cx: &mut Context<'_>) {
+    /// Returns whether a pause has ended. The next round starts another if one is needed.
+    fn poll_pause(&mut self, cx: &mut Context<'_>) -> bool {
         if self.bridge.has_paused_consumers() {
             let pause = self.pause.get_or_insert_with(|| Box::pin(sleep(PAUSE)));
             if pause.as_mut().poll(cx).is_ready() {
                 self.pause = None;
                 self.bridge.resume_consumers();
+                return true;
             }
         }
+        false
     }
 
     fn take_answers(

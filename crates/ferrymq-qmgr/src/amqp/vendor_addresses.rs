@@ -64,9 +64,14 @@ pub(super) fn objection(
         );
     }
     if name.contains(',') && (!is_topic || name.contains("://")) {
-        return refuse(
-            "composite destinations are not supported; use one producer or consumer for each, or publish to a topic and DEFINE SUB for each queue",
-        );
+        let advice = "composite destinations are not supported; use one producer or consumer for each, or publish to a topic and DEFINE SUB for each queue";
+        if is_topic {
+            return refuse(advice);
+        }
+        let queue = names::queue(name);
+        return refuse(format!(
+            "{advice}. For one queue with this address, DEFINE QLOCAL('{queue}')"
+        ));
     }
     if is_topic {
         topic_objection(name, reads)
@@ -151,7 +156,8 @@ fn queue_objection(address: &Address, reads: bool, objects: &QueueManager) -> Op
             "fully qualified queue names are not supported; use the queue {queue}, and DEFINE SUB if a topic feeds it"
         ));
     }
-    (reads && matches!(name, "ActiveMQ.DLQ" | "DLQ" | "ExpiryQueue")).then_some(Objection::Warn(
+    let is_usual = reads && matches!(name, "ActiveMQ.DLQ" | "DLQ" | "ExpiryQueue");
+    (is_usual && objects.usage_by_policy(&queue).is_none()).then_some(Objection::Warn(
         "this queue gets dead or expired messages only if a redelivery policy or DEADQ names it; `ferrymq config import` creates the policies",
     ))
 }

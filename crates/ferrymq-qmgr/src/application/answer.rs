@@ -22,6 +22,8 @@ pub(crate) enum Answer {
     Deliveries(Vec<Got>),
     /// A fetch met a [passing condition](pauses_readers). The consumer goes on, and may fetch again later.
     Paused(ReasonCode),
+    /// A waiting fetch has ended: its JMS consumer holds the key of the next message, and has settled nothing for a second.
+    AwaitsSettlement,
     Begun(UnitOfWorkId),
     BackedOut(Vec<BackoutResult>),
     /// With a warning, or [`ReasonCode::NONE`].

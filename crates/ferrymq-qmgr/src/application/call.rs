@@ -171,6 +171,8 @@ pub(crate) struct ConsumeCall {
     pub(crate) tells_shown: bool,
     /// It belongs to a JMS session, which is transacted if it `tells_shown`. Only for [`Call::Prefetch`].
     pub(crate) is_jms: bool,
+    /// An earlier consumer of that JMS session. The two hold their keys together.
+    pub(crate) shares_keys_with: Option<u64>,
     pub(crate) credit: u32,
 }
 

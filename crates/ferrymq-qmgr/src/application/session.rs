@@ -53,6 +53,8 @@ pub(crate) struct SessionOptions {
     pub(crate) mobility: Mobility,
     /// Other calls pass puts that wait for room. For a protocol that carries several orders of calls: see [`Call::Lane`].
     pub(crate) parks_puts: bool,
+    /// Browses that may wait without taking the room of other calls.
+    pub(crate) browsers_max: usize,
 }
 
 /// What both directions of a session know. What is open is backed out when both have let go of it.
@@ -153,7 +155,7 @@ impl Caller {
             listed: sessions.list(status, options.peer, mobility),
             caller: self,
             answers: Arc::default(),
-            permits: Semaphore::new(CALLS_MAX),
+            permits: Semaphore::new(CALLS_MAX + options.browsers_max * GET_WEIGHT as usize),
             calls: Mutex::new(Calls {
                 units: Units::new(options.strict_commit),
                 ..Calls::default()

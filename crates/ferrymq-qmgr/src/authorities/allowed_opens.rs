@@ -29,7 +29,9 @@ impl AllowedOpens {
     ) -> bool {
         self.opens().iter().any(|open| {
             std::ptr::eq(open.objects.as_ptr(), Arc::as_ptr(objects))
-                && open.name == *name
+                // Names with the same hash are equal, but other profiles may cover them.
+                && open.name.queue.as_str() == name.queue.as_str()
+                && open.name.queue_manager == name.queue_manager
                 && open.wanted == wanted
         })
     }

@@ -185,7 +185,7 @@ impl Executor<'_> {
         };
         let terms = wanted.terms(&objects);
         let terms = terms.map_err(|error| refused(error.to_string(), error.reason()))?;
-        if let Err(error) = Selector::parse(&terms.selector)
+        if let Err(error) = Selector::parse_for_consumer(&terms.selector)
             && !terms.selector.is_empty()
         {
             return Err(refused(format!("selector {error}"), error.reason()));

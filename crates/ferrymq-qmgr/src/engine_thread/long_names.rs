@@ -1,9 +1,10 @@
-//! The long names of dynamic queues, for authority checks: the definitions lack these queues, and their adapted names lack the end.
+//! The long names of dynamic queues, for authority checks: the definitions lack these queues, and a caller's form of the name may have no end or a false one.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ferrymq_engine::Engine;
+use ferrymq_objects::AuthorityObject;
 use ferrymq_types::QueueName;
 use tokio::sync::watch;
 
@@ -21,10 +22,13 @@ impl LongNames {
         }
     }
 
-    /// The application's name of the queue called `text`, if it is among these; otherwise `text`.
-    pub(crate) fn complete(&self, text: &str) -> String {
+    /// The name under which the queue called `text` is stored, if it is among these; otherwise `text`.
+    pub(crate) fn stored(&self, kind: AuthorityObject, text: &str) -> String {
         let names = self.0.borrow();
-        let found = QueueName::new(text).ok().and_then(|name| names.get(&name));
+        let queue = QueueName::new(text)
+            .ok()
+            .filter(|_| kind == AuthorityObject::Queue);
+        let found = queue.and_then(|name| names.get(&name));
         found.map_or(text, QueueName::as_str).to_owned()
     }
 }

@@ -24,6 +24,7 @@ pub(super) fn is_read_only(request: &Request) -> bool {
             DeadLetterRequest::RetrySources
             | DeadLetterRequest::UndoSources(_)
             | DeadLetterRequest::FirstOfGroups(_)
+            | DeadLetterRequest::SubscribersOfGroups(_)
             | DeadLetterRequest::State(..)
             | DeadLetterRequest::Statistics
             | DeadLetterRequest::AffectedBy(_)

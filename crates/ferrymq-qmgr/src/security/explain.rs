@@ -386,7 +386,7 @@ impl Explanation<'_> {
             } else {
                 words(wanted)
             };
-            let basis = asker.basis(&objects, kind, name);
+            let basis = asker.basis(&objects, kind, &self.handle.long_names().stored(kind, name));
             return self.pass(
                 "AUTHREC",
                 format!("{asked} for {} '{name}': {basis}", kind.type_word()),

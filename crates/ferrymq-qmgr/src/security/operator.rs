@@ -262,13 +262,13 @@ fn may_put(principal: &Principal, objects: &QueueManager, target: &Target) -> bo
         if name.queue.is_cut() && objects.resolve_for_output(&name.queue, named).is_err() {
             return false;
         }
-        let names = ferrymq_authority::opened(objects, &name.queue, named);
-        ferrymq_authority::check(
-            objects,
-            &principal.to_user(),
-            &names,
-            &[Authority::Put].into(),
-        )
-        .is_ok()
+        // A dynamic queue may also be stored under such a name.
+        [name.queue.reduced(), name.queue.clone()]
+            .iter()
+            .all(|queue| {
+                let names = ferrymq_authority::opened(objects, queue, named);
+                let wanted = [Authority::Put].into();
+                ferrymq_authority::check(objects, &principal.to_user(), &names, &wanted).is_ok()
+            })
     })
 }

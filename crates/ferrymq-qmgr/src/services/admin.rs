@@ -26,6 +26,7 @@ use crate::commands::CommandServer;
 use crate::engine_thread::handle::{Connection, unexpected};
 use crate::error::call_error_with;
 use crate::queue_managers::LocalQueueManager;
+use crate::schema::admin::v1::dlq_client::DlqClient;
 use crate::security::{self, AdminRequest, Operation};
 use crate::services::dlq::{log::LogReader, reading};
 use crate::services::server_trait::{apply, grpc_service};
@@ -253,7 +254,7 @@ impl AdminService {
     pub(crate) async fn dlq_of(
         &self,
         member: &Member,
-    ) -> Result<pb::dlq_client::DlqClient<tonic::transport::Channel>, Status> {
+    ) -> Result<DlqClient<tonic::transport::Channel>, Status> {
         let channel = self.channel_to(member).await?;
         Ok(dlq_client(channel))
     }
@@ -261,8 +262,8 @@ impl AdminService {
 
 pub(crate) fn dlq_client(
     channel: tonic::transport::Channel,
-) -> pb::dlq_client::DlqClient<tonic::transport::Channel> {
-    pb::dlq_client::DlqClient::new(channel).max_decoding_message_size(ANSWER_LENGTH_MAX)
+) -> DlqClient<tonic::transport::Channel> {
+    DlqClient::new(channel).max_decoding_message_size(ANSWER_LENGTH_MAX)
 }
 
 fn unreachable_node(member: &Member, error: &impl std::fmt::Display) -> Status {

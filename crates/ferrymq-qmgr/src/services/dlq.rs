@@ -17,7 +17,6 @@ use std::pin::Pin;
 use ferrymq_engine::{
     DeadGroupPlace, DeadLetterReply, DeadLetterRequest, Failure, Reply, Request as Ask,
 };
-use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::{MessageId, QueueManagerName, ReasonCode};
 use futures::{Stream, TryStreamExt as _};
 use tonic::{Request, Response, Status};
@@ -25,6 +24,7 @@ use tonic::{Request, Response, Status};
 use crate::application::call_error;
 use crate::engine_thread::dead_letters::{ask, statistics};
 use crate::engine_thread::handle::{Connection, unexpected};
+use crate::schema::admin::v1 as pb;
 use crate::security::FoundMessage;
 use crate::services::admin::{AdminService, Place, dlq_client, passed_on};
 use crate::services::server_trait::{apply, grpc_service};
@@ -436,25 +436,38 @@ async fn next_groups(
     let Some(after) = page.last().map(|group| group.place) else {
         return Ok(None);
     };
-    let places = DeadLetterRequest::FirstOfGroups(page.iter().map(|group| group.place).collect());
-    let DeadLetterReply::Positions(firsts) = ask(&connection, places).await.map_err(fail)? else {
+    let places: Vec<_> = page.iter().map(|group| group.place).collect();
+    let request = DeadLetterRequest::SubscribersOfGroups(places.clone());
+    let DeadLetterReply::Subscribers(subscribers) =
+        ask(&connection, request).await.map_err(fail)?
+    else {
         return Err(fail(unexpected()));
     };
-    let groups = page
-        .into_iter()
-        .zip(firsts)
-        .map(|(group, first)| pb::DeadGroup {
-            first_position: first.get(),
-            queue: group.queue.to_string(),
-            origin_queue: group.origin.0,
-            origin_queue_manager: group.origin.1,
-            reason: group.reason.get(),
-            cause_hash: group.cause_hash,
-            cause: group.cause,
-            count: group.count,
-            oldest_ms: group.oldest.as_millis(),
-            newest_ms: group.newest.as_millis(),
-        });
+    let request = DeadLetterRequest::FirstOfGroups(places);
+    let DeadLetterReply::Positions(firsts) = ask(&connection, request).await.map_err(fail)? else {
+        return Err(fail(unexpected()));
+    };
+    let groups =
+        page.into_iter()
+            .zip(firsts)
+            .zip(subscribers)
+            .map(|((group, first), subscriber)| pb::DeadGroup {
+                origin_topic: subscriber
+                    .as_ref()
+                    .map(|it| it.topic.clone())
+                    .unwrap_or_default(),
+                origin_subscription: subscriber.map(|it| it.name.clone()).unwrap_or_default(),
+                first_position: first.get(),
+                queue: group.queue.to_string(),
+                origin_queue: group.origin.0,
+                origin_queue_manager: group.origin.1,
+                reason: group.reason.get(),
+                cause_hash: group.cause_hash,
+                cause: group.cause,
+                count: group.count,
+                oldest_ms: group.oldest.as_millis(),
+                newest_ms: group.newest.as_millis(),
+            });
     let response = pb::ListGroupsResponse {
         groups: groups.collect(),
     };

@@ -273,6 +273,7 @@ pub(super) fn consume(queue: &str, credit: u32) -> Call {
         settles: true,
         tells_shown: true,
         is_jms: false,
+        shares_keys_with: None,
         credit,
     })
 }

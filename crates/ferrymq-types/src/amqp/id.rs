@@ -3,6 +3,8 @@
 //! As a property an id is text, with the prefixes by which Qpid JMS shows its type. A selector therefore sees what a JMS
 //! application sees, and an id that is copied from `jms.Mid` to `jms.Cid` keeps its type.
 
+use std::borrow::Cow;
+
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 use super::{Item, Scalar};
@@ -88,6 +90,15 @@ impl<'a> Id<'a> {
             id[16..].copy_from_slice(&xxh3_64(bytes).to_be_bytes());
         }
         id
+    }
+}
+
+/// The `JMSMessageID` that Qpid JMS shows for the text of `jms.Mid`.
+pub fn jms_message_id(text: &str) -> Cow<'_, str> {
+    if text.starts_with("ID:") {
+        text.into()
+    } else {
+        format!("{TYPED}NO_PREFIX:{text}").into()
     }
 }
 

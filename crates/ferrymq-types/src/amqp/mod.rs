@@ -1,14 +1,16 @@
 //! The parts of the AMQP message mapping that selectors share, so that they see a message as its consumer does.
 //!
-//! Only `ferrymq-amqp`, `ferrymq-selector` and the listener use this module. Section numbers are those of OASIS AMQP 1.0.
+//! Only FerryMQ's own crates use this module. Section numbers are those of OASIS AMQP 1.0.
 
+mod dead_letter;
 mod id;
 mod item;
 mod view;
 
-pub use id::{Id, uuid_text};
+pub use dead_letter::{DEAD_LETTER_PREFIX, NATIVE_FACTS, copied_aliases, fact, fact_names};
+pub use id::{Id, jms_message_id, uuid_text};
 pub use item::{Elements, Item, Scalar};
-pub use view::{DEAD_LETTER_PREFIX, JmsView, PROVIDER_PROPERTIES};
+pub use view::{JmsView, PROVIDER_PROPERTIES, without_header};
 
 /// The annotation that holds `JMSDeliveryTime`.
 pub const DELIVERY_TIME: &str = "x-opt-delivery-time";

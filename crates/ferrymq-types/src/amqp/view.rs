@@ -1,12 +1,29 @@
 //! The JMS header fields and provider properties of a stored message.
 
-use super::Id;
+use std::borrow::Cow;
+use std::time::Duration;
+
+use super::{Id, Item, Scalar, field, header};
 use crate::{
-    AMQP_PROPERTY, ApplicationType, MessageDescriptor, MessageType, PropertyValue, Timestamp,
+    AMQP_PROPERTY, ApplicationType, DeadLetter, DeadLetterHeader, MessageDescriptor, MessageType,
+    Persistence, PropertyValue, Timestamp,
 };
 
-/// What the names of a dead letter's properties begin with. JMS reserves `JMS_` and a vendor's name for this.
-pub const DEAD_LETTER_PREFIX: &str = "JMS_FerryMQ_DeadLetter";
+/// The numeric and the symbolic descriptor of an AMQP section.
+type Section = (u64, &'static str);
+
+const HEADER: Section = (0x70, "amqp:header:list");
+const ANNOTATIONS: Section = (0x72, "amqp:message-annotations:map");
+const PROPERTIES: Section = (0x73, "amqp:properties:list");
+const APPLICATION: Section = (0x74, "amqp:application-properties:map");
+
+/// Kinds of sections. It bounds the search in a property that an application has forged.
+const SECTIONS_MAX: usize = 9;
+
+/// A time to live counts from its arrival, so the expiry time that its sender stated may be this much earlier than the stored one.
+const TRANSIT_MAX: Duration = Duration::from_secs(60);
+/// With a clock that runs ahead, it may be this much later.
+const SKEW_MAX: Duration = Duration::from_secs(1);
 
 type Reader = fn(&MessageDescriptor) -> Option<PropertyValue>;
 
@@ -51,6 +68,18 @@ fn has_dead_letter_header(descriptor: &MessageDescriptor) -> bool {
 /// Whether the descriptor's character set and encoding are those of the delivered body.
 fn is_unconverted(descriptor: &MessageDescriptor) -> bool {
     descriptor.format != MessageDescriptor::FORMAT_STRING && !has_dead_letter_header(descriptor)
+}
+
+/// The descriptor of the data that a consumer gets, which is without an MQDLH at the start of `data`.
+pub fn without_header<'a>(
+    descriptor: &'a MessageDescriptor,
+    data: &[u8],
+) -> Cow<'a, MessageDescriptor> {
+    let mut inner = Cow::Borrowed(descriptor);
+    if let Some(header) = DeadLetterHeader::of(descriptor, data) {
+        header.restore(inner.to_mut());
+    }
+    inner
 }
 
 /// Decides which fields of a message come from its properties, and which from its descriptor.
@@ -101,6 +130,11 @@ impl<'a> JmsView<'a> {
         self.text("jms.Mid").filter(|_| !self.is_report)
     }
 
+    /// Whether an AMQP sender gave it its id. Applications know every copy of it by that id.
+    pub fn has_senders_id(self) -> bool {
+        self.remainder.is_some() && self.message_id().is_some()
+    }
+
     /// The reply address, if a property holds it.
     pub fn reply_to(self) -> Option<&'a str> {
         self.text("jms.Rto").filter(|_| !self.is_report)
@@ -136,10 +170,69 @@ impl<'a> JmsView<'a> {
         }
     }
 
-    /// Whether the descriptor's expiry replaces the time that the sender stated.
+    /// `JMSDeliveryMode`. A temporary queue stores a durable message as non-persistent.
+    pub fn delivery_mode(self) -> &'static str {
+        let is_persistent = self.descriptor.persistence == Persistence::Persistent
+            || self.element(HEADER, header::DURABLE).and_then(Item::scalar)
+                == Some(Scalar::Boolean(true));
+        if is_persistent {
+            "PERSISTENT"
+        } else {
+            "NON_PERSISTENT"
+        }
+    }
+
+    /// The expiry time that its sender stated.
+    pub fn stated_expiry(self) -> Option<Timestamp> {
+        let ms = self.field(field::EXPIRY_TIME)?.number()?;
+        (ms > 0).then_some(Timestamp::from_millis(ms))
+    }
+
+    /// The expiry time that a consumer is told, after which Qpid JMS drops the message. A dead letter has none.
     ///
-    /// Qpid JMS drops a message whose expiry time has passed, even a dead letter that no longer expires.
-    pub fn is_expiry_stale(self, stated: u64, now: Timestamp) -> bool {
-        self.descriptor.expires_at.is_none() || stated <= now.as_millis()
+    /// JMS promises the sender's value, so that one is used as long as it stands for the time that the queue manager applies.
+    pub fn expiration(self, dead: Option<&DeadLetter<'_>>, now: Timestamp) -> Option<Timestamp> {
+        let stored = self.descriptor.expires_at.filter(|_| dead.is_none())?;
+        // A live message with a failure record may have got a new expiry from a retry.
+        let stated = self.stated_expiry().filter(|stated| {
+            self.descriptor.failure.is_none()
+                && *stated > now
+                && stored.since(*stated) <= TRANSIT_MAX
+                && stated.since(stored) <= SKEW_MAX
+        });
+        Some(stated.unwrap_or(stored))
+    }
+
+    /// A field of the properties section, if it is in the remainder.
+    pub fn field(self, position: usize) -> Option<Item<'a>> {
+        self.element(PROPERTIES, position)
+    }
+
+    /// A message annotation.
+    pub fn annotation(self, name: &str) -> Option<Item<'a>> {
+        self.entry(ANNOTATIONS, name)
+    }
+
+    /// An application property, if it is in the remainder.
+    pub fn application_property(self, name: &str) -> Option<Item<'a>> {
+        self.entry(APPLICATION, name)
+    }
+
+    fn section(self, (code, name): Section) -> Option<Item<'a>> {
+        let mut rest = self.remainder?;
+        std::iter::from_fn(|| Item::read(&mut rest)?.described())
+            .take(SECTIONS_MAX)
+            .find(|(it, _)| it.number() == Some(code) || it.text() == Some(name))
+            .map(|(_, value)| value)
+    }
+
+    fn element(self, section: Section, position: usize) -> Option<Item<'a>> {
+        self.section(section)?.elements()?.nth(position)
+    }
+
+    fn entry(self, section: Section, name: &str) -> Option<Item<'a>> {
+        // An array could announce billions of elements without bytes.
+        let mut entries = self.section(section).filter(|it| it.is_map())?.entries();
+        entries.find_map(|(key, value)| (key.content() == name.as_bytes()).then_some(value))
     }
 }

@@ -49,7 +49,7 @@ pub(crate) enum DlqCommand {
     },
     /// Show one failed message and its history
     Show {
-        /// Message id, up to 48 hexadecimal digits
+        /// Message id: up to 48 hexadecimal digits, or a JMSMessageID
         #[arg(value_name = "ID", value_parser = parse::message_id)]
         id: MessageId,
     },
@@ -277,7 +277,7 @@ pub(crate) struct PoisonLogArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct EditArgs {
-    /// Message id, up to 48 hexadecimal digits
+    /// Message id: up to 48 hexadecimal digits, or a JMSMessageID
     #[arg(value_name = "ID", value_parser = parse::message_id)]
     pub(crate) id: MessageId,
     /// New body: text, @FILE, or - for stdin [default: open $EDITOR]
@@ -318,7 +318,7 @@ pub(crate) struct AccountArgs {
     /// Only entries from this time on: 2026-12-01T00:00:00Z, or 10m for the last ten minutes
     #[arg(long, value_name = "TIME", value_parser = parse::Since::parse)]
     pub(crate) since: Option<parse::Since>,
-    /// Only entries of the message with this id
+    /// Only entries of the message with this id or JMSMessageID
     #[arg(long, value_name = "HEX", value_parser = parse_id)]
     pub(crate) id: Option<Bytes>,
     /// Only entries with this cause: its complete text, its hash, or part of a cause that `dlq groups` lists
@@ -367,15 +367,15 @@ pub(crate) struct Undo {
 /// Which messages.
 #[derive(Debug, Args)]
 pub(crate) struct MessageFilter {
-    /// Only the message with this id
+    /// Only the message with this id or JMSMessageID
     #[arg(long, value_name = "HEX", value_parser = parse_id)]
     pub(crate) id: Option<Bytes>,
     /// Only messages with this correlation id
     #[arg(long, value_name = "HEX", value_parser = parse_id)]
     pub(crate) correl: Option<Bytes>,
-    /// Only messages that failed on this queue
-    #[arg(long, value_name = "QUEUE", value_parser = parse::name::<QueueName>)]
-    pub(crate) origin: Option<QueueName>,
+    /// Only messages that failed on this queue, or on "topic TOPIC" or "subscription NAME"
+    #[arg(long, value_name = "QUEUE", value_parser = parse::origin)]
+    pub(crate) origin: Option<parse::Origin>,
     /// Only messages that failed for this reason: 2362, MQRC_Q_FULL
     #[arg(long, value_name = "CODE|NAME", value_parser = parse::reason)]
     pub(crate) reason: Option<ReasonCode>,

@@ -1,7 +1,5 @@
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
-import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertNull;
-import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.api.Assertions.*;
 
 import jakarta.jms.*;
 import java.util.ArrayList;
@@ -84,6 +82,40 @@ class Groups extends Cases {
         }
         try (Session worker = connection.createSession(mode)) {
             expectOnly(worker.createConsumer(queue), texts);
+        }
+    }
+
+    @Test
+    void nothingOvertakesTheMessageOfASlowListenerThatThrows() throws Exception {
+        sendInGroups("a1", "a2", "a3");
+        Connection slow = connect();
+        CountDownLatch deliveries = new CountDownLatch(2);
+        Prefetcher.observe(slow, delivery -> deliveries.countDown());
+        BlockingQueue<Message> calls = new LinkedBlockingQueue<>();
+        slow.createSession().createConsumer(queue).setMessageListener(message -> {
+            calls.add(message);
+            // The first call lasts until the queue manager has lost patience, and has sent something more.
+            if (assertDoesNotThrow(() -> "a1".equals(message.getBody(String.class))
+                    && !message.getJMSRedelivered() && deliveries.await(Node.PATIENCE, MILLISECONDS))) {
+                throw new IllegalArgumentException();
+            }
+        });
+        for (String text : List.of("a1", "a1", "a2", "a3")) {
+            assertEquals(text, calls.poll(Node.PATIENCE, MILLISECONDS).getBody(String.class));
+        }
+    }
+
+    @ParameterizedTest(name = "mode {0}")
+    @ValueSource(ints = {Session.SESSION_TRANSACTED, Session.CLIENT_ACKNOWLEDGE})
+    void aBatchHasANewConsumerForEachMessage(int mode) throws Exception {
+        String[] texts = {"a1", "a2", "a3"};
+        sendInGroups(texts);
+        Session worker = connection.createSession(mode);
+        for (String text : texts) {
+            try (MessageConsumer consumer = worker.createConsumer(queue)) {
+                expect(consumer, text, 1);
+            }
+            expectOnly(queue);
         }
     }
 

@@ -4,6 +4,7 @@ import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.Proxy;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Consumer;
 import org.apache.qpid.jms.JmsConnection;
 import org.apache.qpid.jms.JmsConnectionListener;
 import org.apache.qpid.jms.message.JmsInboundMessageDispatch;
@@ -12,18 +13,23 @@ import org.apache.qpid.jms.message.JmsInboundMessageDispatch;
 final class Prefetcher {
     private Prefetcher() {}
 
-    /** Creates a consumer for each queue, and returns when each has prefetched a message. */
-    static void prefetch(Connection connection, Session session, String... queues) throws Exception {
-        Set<Object> consumers = ConcurrentHashMap.newKeySet();
+    /** Reports each delivery that enters a buffer of the client. */
+    static void observe(Connection connection, Consumer<JmsInboundMessageDispatch> observer) {
         InvocationHandler handler = (proxy, method, arguments) -> {
             if (arguments != null && arguments[0] instanceof JmsInboundMessageDispatch message) {
-                consumers.add(message.getConsumerId());
+                observer.accept(message);
             }
             return null;
         };
         Class<?>[] listener = {JmsConnectionListener.class};
         ((JmsConnection) connection).addConnectionListener(
                 (JmsConnectionListener) Proxy.newProxyInstance(listener[0].getClassLoader(), listener, handler));
+    }
+
+    /** Creates a consumer for each queue, and returns when each has prefetched a message. */
+    static void prefetch(Connection connection, Session session, String... queues) throws Exception {
+        Set<Object> consumers = ConcurrentHashMap.newKeySet();
+        observe(connection, message -> consumers.add(message.getConsumerId()));
         for (String queue : queues) {
             session.createConsumer(session.createQueue(queue));
         }

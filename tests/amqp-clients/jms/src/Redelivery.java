@@ -122,6 +122,22 @@ class Redelivery extends Cases {
         Node.eventually(List.of("good", "poison", "poison", "poison"), () -> calls.stream().sorted().toList());
     }
 
+    @ParameterizedTest(name = "threshold {0}")
+    @ValueSource(ints = {1, 3})
+    void eachThrowOfEightListenersIsOneAttempt(int threshold) throws Exception {
+        MessageConsumer deadLetters = session.createConsumer(backoutAfter(threshold));
+        List<Integer> counts = new CopyOnWriteArrayList<>();
+        for (int listener = 0; listener < 8; listener++) {
+            connection.createSession().createConsumer(queue).setMessageListener(message -> {
+                counts.add(assertDoesNotThrow(() -> message.getIntProperty("JMSXDeliveryCount")));
+                throw new IllegalArgumentException();
+            });
+        }
+        send(session, queue, "poison");
+        expectOnly(deadLetters, "poison");
+        assertEquals(List.of(1, 2, 3).subList(0, threshold), counts);
+    }
+
     @Test
     void theClientsOwnRedeliveryLimitDeadLettersTheMessage() throws Exception {
         Queue backout = backoutAfter(10);

@@ -41,6 +41,14 @@ class Topics extends Cases {
     }
 
     @Test
+    void aSubscriptionTakesASelectorOf300Terms() throws Exception {
+        String selector = ("JMSCorrelationID = '" + "x".repeat(50) + "' OR ").repeat(299) + "JMSPriority = 4";
+        MessageConsumer consumer = session.createConsumer(topic, selector);
+        send(session, topic, "selected");
+        expectOnly(consumer, "selected");
+    }
+
+    @Test
     void noLocalSkipsTheSubscribersOwnConnection() throws Exception {
         MessageConsumer consumer = session.createConsumer(topic, null, true);
         send(connection.createSession(), topic, "own");

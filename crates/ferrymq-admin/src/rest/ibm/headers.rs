@@ -208,6 +208,22 @@ pub(super) fn write(message: &Message, version: Version, with_extensions: bool) 
                 "ferrymq-dead-letter-origin",
                 format!("{}@{}", death.queue, death.queue_manager),
             ));
+            let facts = [
+                ("ferrymq-dead-letter-topic", message.origin_topic.clone()),
+                (
+                    "ferrymq-dead-letter-subscription",
+                    message.origin_subscription.clone(),
+                ),
+                (
+                    "ferrymq-dead-letter-expiry",
+                    message.original_expiry.map(|at| at.to_string()),
+                ),
+            ];
+            values.extend(
+                facts
+                    .into_iter()
+                    .filter_map(|(name, value)| Some((name, value?))),
+            );
         }
     }
     let mut headers = HeaderMap::new();

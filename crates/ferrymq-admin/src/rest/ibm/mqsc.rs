@@ -21,10 +21,10 @@ use crate::rest::{Caller, parse_json};
 const COMMAND_FAILED: u32 = 3008;
 
 /// Attributes that IBM MQ does not have. Strict clients reject unknown attributes, so these are sent only on request.
-const EXTENSIONS: [&str; 21] = [
+const EXTENSIONS: [&str; 22] = [
     "authrec", "autoq", "batchwnd", "dead", "delayed", "dlqsvc", "faulted", "held", "hold",
     "holdchl", "holdcmd", "holdmsg", "holdrc", "holdtext", "lasterr", "orderact", "orderkey",
-    "replicas", "unattend", "uniclus", "uniform",
+    "replicas", "subdlq", "unattend", "uniclus", "uniform",
 ];
 
 /// The same for `DISPLAY QMSTATUS` only: a listener has a `backlog` in IBM MQ too.

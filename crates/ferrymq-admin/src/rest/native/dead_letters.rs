@@ -2,13 +2,14 @@
 
 use axum::Json;
 use axum::extract::Query;
+use ferrymq_message::origin_text;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::ReasonCode;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::request::{Call, List, Paging, Scope};
-use crate::documents::{LogEntry, time};
+use crate::documents::{LogEntry, non_empty, time};
 use crate::error::Result;
 use crate::listing::REMOVED_QUEUE;
 use crate::selection::optional_id;
@@ -19,6 +20,10 @@ pub(super) struct Group {
     queue: String,
     origin_queue: String,
     origin_qmgr: String,
+    /// The topic string, if the origin queue belongs to a managed subscription.
+    origin_topic: Option<String>,
+    /// The name of that subscription, if the application gave it one.
+    origin_subscription: Option<String>,
     mqrc: u32,
     reason: Option<&'static str>,
     /// Null for the causes beyond a queue's first 1,000.
@@ -52,6 +57,8 @@ pub(super) async fn list_groups(
         queue: group.queue,
         origin_queue: group.origin_queue,
         origin_qmgr: group.origin_queue_manager,
+        origin_topic: non_empty(&group.origin_topic),
+        origin_subscription: non_empty(&group.origin_subscription),
         mqrc: group.reason,
         reason: ReasonCode::new(group.reason).name(),
         cause_hash: group.cause_hash.map(|hash| format!("{hash:016x}")),
@@ -66,12 +73,17 @@ pub(super) async fn list_groups(
     });
     paging.by_key(groups, |group| {
         format!(
-            "{},{},{},{},{}",
+            "{},{},{},{},{}{}",
             group.queue,
             group.origin_queue,
             group.origin_qmgr,
             group.mqrc,
-            group.cause_hash.as_deref().unwrap_or_default()
+            group.cause_hash.as_deref().unwrap_or_default(),
+            origin_text(
+                "",
+                group.origin_topic.as_deref(),
+                group.origin_subscription.as_deref()
+            )
         )
     })
 }

@@ -1,9 +1,10 @@
 //! A selector sees the values that Qpid JMS reads from the delivered message.
 
-use ferrymq_selector::{Fields, MessageFields, Selector, Value as Seen};
-use ferrymq_types::amqp::{DELIVERY_TIME, PROVIDER_PROPERTIES, uuid_text};
-use ferrymq_types::{ApplicationType, CorrelationId, Death, FailureRecord, MessageType, Sequence};
+use ferrymq_selector::{Fields, QueuedFields, Selector, Value as Seen};
+use ferrymq_types::amqp::{DELIVERY_TIME, PROVIDER_PROPERTIES, fact_names, uuid_text};
+use ferrymq_types::{ApplicationType, CorrelationId, MessageType};
 
+use super::dead_letters::{fail, wrap};
 use super::*;
 
 /// `None` for a null, and for a value that selectors have no type for.
@@ -47,7 +48,7 @@ struct Received(BTreeMap<Section, Value>);
 
 impl Received {
     fn new(message: &Message, backout_count: u32, correlation_id: Option<&str>) -> Self {
-        let mut delivery = Delivery::new("QM1", backout_count, NOW);
+        let mut delivery = Delivery::new("QM1", message.descriptor.backouts(backout_count), NOW);
         (delivery.is_jms, delivery.correlation_id) = (true, correlation_id);
         let bytes = to_amqp(message, &delivery).to_bytes();
         let parts = sections(&bytes).map(Result::unwrap);
@@ -106,6 +107,7 @@ impl Received {
             .iter()
             .map(|it| it.0)
             .chain(["a", "mqx"])
+            .chain(fact_names(true))
         {
             all.entry(absent.to_owned()).or_default();
         }
@@ -170,36 +172,14 @@ fn change(d: &mut MessageDescriptor, kind: u8) {
             (d.message_type, d.put_application_type, d.feedback) =
                 (MessageType::REPORT, ApplicationType::QUEUE_MANAGER, 259)
         }
-        _ => {
-            let current = Some(Death {
-                reason: ReasonCode::Q_FULL,
-                cause: "full".to_owned(),
-                cause_hash: 0,
-                queue_manager: "QM1".parse().unwrap(),
-                queue: "Q".parse().unwrap(),
-                sequence: Sequence::new(1),
-                failed: 0,
-                last_consumer: String::new(),
-                time: NOW,
-                by: String::new(),
-            });
-            d.failure = Some(
-                FailureRecord {
-                    current,
-                    ..FailureRecord::default()
-                }
-                .into(),
-            );
-        }
+        9 => fail(d, None),
+        10 => fail(d, Some("billing:sub")),
+        _ => d.failure.get_or_insert_default().redrive(0, true),
     }
 }
 
-fn view(message: &Message, backout_count: u32) -> MessageFields<'_> {
-    MessageFields {
-        descriptor: &message.descriptor,
-        backout_count,
-        now: NOW,
-    }
+fn view(message: &Message, backout_count: u32) -> QueuedFields<'_> {
+    QueuedFields::new(&message.descriptor, &message.header, backout_count, NOW)
 }
 
 proptest! {
@@ -209,7 +189,8 @@ proptest! {
     fn regression_a_selector_sees_what_the_consumer_sees(
         mut sent in any_message(),
         is_delayed: bool,
-        changes in vec(0..10_u8, 0..4),
+        has_header in proptest::bool::weighted(0.2),
+        changes in vec(0..12_u8, 0..4),
         backouts in 0..2_u32,
     ) {
         if is_delayed {
@@ -224,6 +205,9 @@ proptest! {
             d.message_id = MessageId::new([1; 24]);
         }
         changes.into_iter().for_each(|kind| change(d, kind));
+        if has_header {
+            wrap(&mut stored);
+        }
         let (received, fields) = (Received::new(&stored, backouts, None), view(&stored, backouts));
         for (name, value) in received.jms_fields() {
             // As text, so that NaN equals itself.

@@ -213,7 +213,12 @@ impl BackoutHandler<'_> {
             };
             let due = delivery.due;
             let says_more = due.is_some() || delivery.rejection.is_some();
-            let to_journal = entry.is_persistent() && (entry.journaled_count != count || says_more);
+            // With a threshold of 1 its delivery was journaled as a mark, which a restart would take for an attempt.
+            let clears_mark = seen == Seen::No
+                && self.queues.threshold(self.catalog, queue) == Some(1)
+                && !self.queues.is_suspect(queue, sequence);
+            let to_journal = entry.is_persistent()
+                && (entry.journaled_count != count || says_more || clears_mark);
             let is_held = self.queues.is_held(queue, sequence);
             // If it is held, that is in the plan.
             if to_journal && !is_held {
@@ -240,6 +245,8 @@ impl BackoutHandler<'_> {
             match due {
                 Some(due) if is_locked => {
                     self.queues.delay(queue, sequence, due);
+                    self.dead_letters
+                        .became_delayed(self.queues, queue, sequence);
                     self.queues.check_trigger(queue, Cause::Closed);
                 }
                 None if is_locked => {

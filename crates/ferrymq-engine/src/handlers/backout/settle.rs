@@ -23,6 +23,16 @@ impl BackoutHandler<'_> {
                 let joined =
                     self.transactions
                         .join(self.catalog, self.queues, connection, of, messages, id);
+                if joined.is_ok() {
+                    self.transactions.note_joined(
+                        self.catalog,
+                        self.journal,
+                        self.queues,
+                        step,
+                        (of, id),
+                        messages,
+                    );
+                }
                 return joined.inspect_err(|why| {
                     self.transactions
                         .note_failed_call(connection, Some(id), why)
@@ -40,8 +50,7 @@ impl BackoutHandler<'_> {
             };
         }
         self.transactions.own_unit(connection, of)?;
-        self.transactions
-            .note_settlement(self.queues, of, messages.len());
+        self.transactions.note_settlement(self.queues, of);
         // A unit of work of its own, under the caller's id or one that only this step knows.
         let unit = id.unwrap_or(UnitOfWorkId::NONE);
         self.transactions
@@ -77,12 +86,16 @@ impl BackoutHandler<'_> {
         perhaps_shown: bool,
     ) -> Answer {
         self.transactions.own_unit(connection, of)?;
+        let is_jms_buffer = messages.is_none() && self.transactions.is_jms_consumer(of);
         let all = || Some(self.transactions.get(of)?.gets.keys().collect());
         let messages = messages.or_else(all).unwrap_or_default();
         let locked = self.transactions.take_locked(of, &messages)?;
         let unit = self.transactions.begin_own(connection);
         self.transactions.give_locked(self.queues, unit, locked);
         self.transactions.note_prefetch(unit);
+        if is_jms_buffer {
+            self.transactions.note_jms_consumer(unit, false, None);
+        }
         if !perhaps_shown {
             self.transactions.shown_in(connection, unit, 0);
         }

@@ -181,7 +181,10 @@ impl MoveHandler<'_> {
     /// of it left.
     pub(crate) fn retry_poison(&mut self, step: &mut Step<'_>) {
         self.dead_letters.cancel_poison_retry();
-        let mut apart = Vec::new();
+        let unstored = self
+            .dead_letters
+            .next_unstored(self.catalog, self.queues, step.now);
+        let mut apart = Apart::all(unstored, &Leaving::Stored);
         let holding: Vec<ObjectId> = self.queues.holding();
         for queue in holding {
             for (sequence, failed) in self.queues.next_held(queue) {
@@ -244,6 +247,8 @@ impl MoveHandler<'_> {
             self.requests.repeat_fetches(queue, sequence);
         }
         entry.backout_count = got.backout_count;
+        // The get did not keep the sender's persistence, so the safer one is assumed.
+        entry.is_demoted = !entry.is_persistent() && self.catalog.is_temporary_queue(&name);
         let mut changes = Vec::new();
         if entry.is_persistent() {
             let (row, body) = (row_of(&got.message, entry.body), got.message.body.clone());

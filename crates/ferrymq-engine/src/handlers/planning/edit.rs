@@ -44,6 +44,7 @@ impl PlanningHandler<'_> {
             ..*order
         };
         let due = moving.schedule(step.now, true);
+        let is_sent_persistent = moving.entry.is_sent_persistent();
         let difference = Some(plan.operation.edit.difference.clone());
         self.plan_removed(step, moving, edited.undo, difference, &removal, plan)?;
         if order.dry_run {
@@ -53,6 +54,9 @@ impl PlanningHandler<'_> {
         match replacement {
             Replacement::Put(put) => {
                 self.plan_report(Some(put), plan);
+                if let Some((_, _, entry, _)) = plan.reports.last_mut() {
+                    entry.is_demoted = is_sent_persistent && !entry.is_persistent();
+                }
                 plan.schedule_last_report(due);
             }
             Replacement::Publication(copies) => self.plan_copies(step.now, copies, plan),
@@ -97,8 +101,9 @@ impl PlanningHandler<'_> {
             None => self.resolve_origin(moving, (name, None), plan)?,
         };
         if queue.definition_type.is_temporary() && moving.entry.is_persistent() {
-            return Err(ReasonCode::PERSISTENT_NOT_ALLOWED);
+            self.check_demotion(&queue, &moving.row.descriptor)?;
         }
+        message.descriptor.persistence = moving.entry.persistence_on(&queue);
         let mut target = queue.base.name.to_string();
         if let Some((queue, there)) = &remote {
             let (me, names) = (&self.catalog.qmgr().attributes.name, (queue, Some(there)));

@@ -6,10 +6,10 @@
 //! dead-letter queues of one queue and expiry queues are ours.
 
 use bytes::Bytes;
-use ferrymq_objects::{DefinitionType, Enabled, ExpiryAction, LocalQueue, Queue, Usage};
+use ferrymq_objects::{Enabled, ExpiryAction, LocalQueue, Queue, Usage};
 use ferrymq_types::{
-    ATTRIBUTE_MAX, AccountReason, DeadLetterHeader, Death, MESSAGE_LENGTH_MAX, MessageDescriptor,
-    MessageRow, ObjectId, Persistence, QueueName, ReasonCode, RequestedReport, Sequence,
+    AccountReason, DeadLetterHeader, Death, MessageDescriptor, MessageRow, ObjectId, Persistence,
+    QueueName, ReasonCode, RequestedReport, Sequence,
 };
 
 use super::{Apart, Moved, Plan, PlanningHandler};
@@ -81,32 +81,17 @@ impl PlanningHandler<'_> {
                 local.clone()
             }
             Some(_) => return Err(ReasonCode::OBJECT_TYPE_ERROR),
-            None => self.create_off_queue(step, name, usage, plan)?,
+            None => {
+                let (local, change) =
+                    provisioning_handler!(self).add_off_queue(name, usage, step.now)?;
+                plan.changes.push(change);
+                local
+            }
         };
         if local.base.put == Enabled::No {
             return Err(ReasonCode::PUT_INHIBITED);
         }
         Ok(local)
-    }
-
-    /// Makes a dead-letter, an expiry or a poison queue: a permanent dynamic one, which takes whatever comes.
-    fn create_off_queue(
-        &mut self,
-        step: &Step<'_>,
-        name: QueueName,
-        usage: Usage,
-        plan: &mut Plan,
-    ) -> Result<LocalQueue, ReasonCode> {
-        let mut definition = LocalQueue::with_defaults(name);
-        definition.usage = usage;
-        definition.max_depth = ATTRIBUTE_MAX;
-        definition.max_message_length = MESSAGE_LENGTH_MAX;
-        definition.definition_type = DefinitionType::PermanentDynamic;
-        definition.base.altered = step.now;
-        definition.created = step.now;
-        let (definition, change) = provisioning_handler!(self).add_dynamic(definition, step.now)?;
-        plan.changes.push(change);
-        Ok(definition)
     }
 
     /// What the record of a message says after this failure; `None` if the failure closes a circle. `to` is where it was going, if it was
@@ -121,7 +106,11 @@ impl PlanningHandler<'_> {
         to: Option<&Place>,
     ) -> Option<MessageDescriptor> {
         let q = self.queues.get(queue)?;
-        let count = q.entry(sequence).map_or(0, |entry| entry.backout_count);
+        let entry = q.entry(sequence);
+        let count = entry.map_or(0, |entry| entry.backout_count);
+        if entry.is_some_and(|entry| entry.is_demoted) {
+            descriptor.persistence = Persistence::Persistent;
+        }
         let mut record = descriptor.failure.take().unwrap_or_default();
         if goes_in_circles(self.catalog, q, &record, failed.reason) {
             return None;
@@ -143,6 +132,8 @@ impl PlanningHandler<'_> {
             by: who.to_owned(),
         };
         record.die(death, count);
+        self.queues
+            .note_subscriber(self.catalog, queue, &mut record);
         if to.is_some() {
             note_route(self.catalog, &mut record, q.name());
         }
@@ -170,7 +161,10 @@ impl PlanningHandler<'_> {
             self.plan_hold(step, (queue, sequence), failed, reason, plan);
             return false;
         }
-        let (report, persistence) = (row.descriptor.report, row.descriptor.persistence);
+        if !self.prepare_storing(step, (queue, sequence), &row, &failed, plan) {
+            return false;
+        }
+        let report = row.descriptor.report;
         let reported = failed.reason != EXPIRED && report.exception() != RequestedReport::No;
         if reported && !plan.is_alone {
             plan.apart.push(Apart {
@@ -229,7 +223,7 @@ impl PlanningHandler<'_> {
             None => BACKOUT_THRESHOLD_REACHED,
         };
         let redelivery = self.queues.policy_for(self.catalog, queue, to.as_ref());
-        let non_persistent = match persistence {
+        let non_persistent = match moved.descriptor.persistence {
             Persistence::NonPersistent => true,
             Persistence::Persistent => false,
         };
@@ -402,6 +396,9 @@ impl PlanningHandler<'_> {
                     None => (row, None),
                 };
                 let place = (queue, sequence);
+                if !self.prepare_storing(step, place, &row, &failed, plan) {
+                    return;
+                }
                 let length = u64::from(length_of(&row));
                 let (name, usage) = (&r.expiry_queue, Usage::Expiry);
                 let target = self.policy_target(step, queue, name, usage, length, plan);

@@ -2,12 +2,14 @@
 
 mod edit;
 mod failures;
+mod persistence;
 mod redistribution;
 mod redrive;
 mod republish;
 mod reroute;
 mod rules;
 mod schedule;
+mod subscriptions;
 mod undo;
 
 use std::collections::BTreeMap;
@@ -17,7 +19,7 @@ use bytes::Bytes;
 use ferrymq_objects::LocalQueue;
 use ferrymq_types::{
     AccountReason, Change, DeliveryCount, Message, MessageDescriptor, MessageRow, ObjectId,
-    ReasonCode, Sequence, Timestamp,
+    Persistence, ReasonCode, Sequence, Timestamp,
 };
 
 use super::handler;
@@ -68,6 +70,8 @@ pub(crate) struct Plan {
     pub(crate) copy_bytes: u64,
     /// The last message was refused only because its copies need a write set of their own.
     pub(crate) is_full: bool,
+    /// The journal has no room for the body of its single, demoted message.
+    pub(crate) is_unstorable: bool,
     /// Messages that stay after all, and that nobody could get meanwhile.
     pub(crate) shown: Vec<(ObjectId, Sequence)>,
     /// Delayed messages that an operator has made due.
@@ -106,7 +110,7 @@ impl Plan {
 pub(crate) struct Moved {
     pub(crate) descriptor: MessageDescriptor,
     pub(crate) header: Bytes,
-    /// A body other than the stored one, where a header was part of it.
+    /// A body other than the stored one, where a header was part of it; or the body of a message that leaves the store.
     pub(crate) new_body: Option<Bytes>,
     pub(crate) reason: AccountReason,
     pub(crate) who: String,
@@ -171,7 +175,18 @@ impl PlanningHandler<'_> {
         else {
             return;
         };
-        let persistent = old.is_persistent();
+        let persistence = if plan.is_unstorable {
+            old.persistence
+        } else {
+            old.persistence_on(target)
+        };
+        moved.descriptor.persistence = persistence;
+        if persistence != old.persistence {
+            let in_memory = old_message.as_ref().map(|message| message.body.clone());
+            moved.new_body = moved.new_body.or(in_memory);
+        }
+        let (was_persistent, persistent) =
+            (old.is_persistent(), persistence == Persistence::Persistent);
         let unused = self.journal.next_sequence();
         let new_sequence = position.unwrap_or(unused);
         if position.is_some() {
@@ -179,17 +194,17 @@ impl PlanningHandler<'_> {
             self.dead_letters
                 .mark_unpreviewed(new_sequence, unused, Absence::Returned);
         }
-        if persistent {
+        if was_persistent {
             plan.changes.push(Change::DeleteMessage {
                 queue: from,
                 sequence,
             });
         }
-        let body = if persistent && moved.new_body.is_some() {
-            if self.bodies.drop_reference(old.body) {
+        let body = if moved.new_body.is_some() {
+            if was_persistent && self.bodies.drop_reference(old.body) {
                 plan.changes.push(Change::DeleteBody { id: old.body });
             }
-            usual_body(unused, old.persistence)
+            usual_body(unused, persistence)
         } else {
             old.body
         };
@@ -211,14 +226,12 @@ impl PlanningHandler<'_> {
             || !persistent
             || moved.new_body.is_some()
             || self.queues.get(to).is_some_and(QueueState::is_attended);
-        let message = old_message.filter(|_| is_wanted).map(|message| {
+        let in_memory = old_message.filter(|_| is_wanted).map(|it| it.body.clone());
+        let message = moved.new_body.clone().or(in_memory).map(|body| {
             Arc::new(Message {
                 descriptor: moved.descriptor.clone(),
                 header: moved.header.clone(),
-                body: moved
-                    .new_body
-                    .clone()
-                    .unwrap_or_else(|| message.body.clone()),
+                body,
             })
         });
         let new_row = MessageRow {
@@ -227,16 +240,22 @@ impl PlanningHandler<'_> {
             body,
             body_length,
         };
-        let entry = entry_of(
+        let mut entry = entry_of(
             &new_row.descriptor,
             body,
             length_of(&new_row),
             State::Fetching,
         );
+        entry.is_demoted = old.is_sent_persistent() && !persistent;
+        if plan.is_unstorable {
+            self.dead_letters.store_later(to, new_sequence);
+        }
         self.queues.add_key(to, new_sequence, &new_row.descriptor);
         let operation = plan.operation.id;
-        let detail = if is_dead {
-            Detail::of_dead_letter(old.persistence)
+        let detail = if plan.is_unstorable {
+            Detail::text("in memory until the journal has room")
+        } else if is_dead {
+            Detail::of_dead_letter(persistence)
         } else {
             Detail::default()
         };
@@ -254,7 +273,7 @@ impl PlanningHandler<'_> {
                 .as_ref()
                 .and_then(|failure| failure.current.as_ref())
                 .map_or(0, |death| death.cause_hash),
-            durable: persistent || is_logged,
+            durable: was_persistent || persistent || is_logged,
             detail: Detail {
                 operation,
                 ..detail
@@ -372,6 +391,7 @@ impl PlanningHandler<'_> {
             Leaving::TakenBack(due) => {
                 self.plan_taken_back(step, (queue, sequence), row, due, plan)
             }
+            Leaving::Stored => self.plan_storing((queue, sequence), &row, plan),
             Leaving::Rerouted => self.plan_reroute(step, (queue, sequence), &row, plan),
         }
         let others = self

@@ -9,8 +9,8 @@ use ferrymq_deadletter::cause_hash;
 use ferrymq_objects::{LocalQueue, Usage};
 use ferrymq_types::{
     AccountReason, Change, Death, DeliveryCount, FailureRecord, Intervention, Message,
-    MessageDescriptor, MessageRow, MoveExpiry, ObjectId, QueueManagerName, QueueName, ReasonCode,
-    Removal, Sequence, Timestamp,
+    MessageDescriptor, MessageRow, MoveExpiry, ObjectId, Persistence, QueueManagerName, QueueName,
+    ReasonCode, Removal, Sequence, Timestamp,
 };
 
 use super::{Moved, Plan, PlanningHandler};
@@ -31,7 +31,7 @@ pub(crate) struct Moving {
     pub(crate) sequence: Sequence,
     pub(crate) row: Box<MessageRow>,
     pub(crate) entry: Entry,
-    /// All of it, if it is not persistent or is to be published.
+    /// All of it, if it is not persistent, is to be published, or goes to a temporary queue.
     pub(crate) message: Option<Arc<Message>>,
     pub(crate) origin: Origin,
 }
@@ -193,7 +193,8 @@ impl PlanningHandler<'_> {
             return Err(ReasonCode::UNKNOWN_XMIT_Q);
         }
         let Some(elsewhere) = &moving.origin.elsewhere else {
-            return self.resolve_target(name, queue_manager, plan);
+            let name = self.present_origin(name, &moving.origin, plan)?;
+            return self.resolve_target(&name, queue_manager, plan);
         };
         let there =
             QueueManagerName::new(elsewhere).map_err(|_| ReasonCode::UNKNOWN_REMOTE_Q_MGR)?;
@@ -330,7 +331,9 @@ impl PlanningHandler<'_> {
         };
         let is_retry = !is_dead && moving.origin.queue.as_ref() == Some(name);
         let due = moving.schedule(step.now, is_retry);
-        let is_persistent = moving.entry.is_persistent();
+        // A transmission header repeats the persistence.
+        message.0.persistence = moving.entry.persistence_on(target);
+        let is_persistent = message.0.persistence == Persistence::Persistent;
         if let Some(id) = plan.operation.id {
             let mut done = Intervention::new(step.now, Some(id));
             done.moved = Some(self.before_move(&moving, 0));
@@ -367,9 +370,6 @@ impl PlanningHandler<'_> {
         order: &Order<'_>,
         plan: &mut Plan,
     ) -> Result<(), ReasonCode> {
-        if target.definition_type.is_temporary() && moving.entry.is_persistent() {
-            return Err(ReasonCode::PERSISTENT_NOT_ALLOWED);
-        }
         let length = u64::from(moving.row.body_length).saturating_add(header.len() as u64);
         // A message that stays on its queue needs no free place.
         let stays = target.base.id == moving.queue;
@@ -377,6 +377,7 @@ impl PlanningHandler<'_> {
             Err(ReasonCode::Q_FULL) if stays => {}
             other => other?,
         }
+        let unstored = self.prepare_persistence(&moving, target, order, plan)?;
         if order.dry_run {
             return if stays {
                 Ok(())
@@ -400,7 +401,7 @@ impl PlanningHandler<'_> {
         let moved = Moved {
             descriptor,
             header,
-            new_body,
+            new_body: new_body.or(unstored),
             reason: order.reason,
             who: order.who.to_owned(),
         };
@@ -462,6 +463,8 @@ impl PlanningHandler<'_> {
                 self.death_by_order(step.now, &moving, order.who),
                 moving.entry.backout_count,
             );
+            self.queues
+                .note_subscriber(self.catalog, moving.queue, &mut record);
         }
         record.removed = Some(Box::new(Removal {
             from,
@@ -505,6 +508,8 @@ impl PlanningHandler<'_> {
         let mut failed = moving.entry.backout_count;
         if record.current.is_none() && !has_header {
             record.die(self.death_by_order(now, moving, order.who), failed);
+            self.queues
+                .note_subscriber(self.catalog, moving.queue, &mut record);
             failed = 0;
         }
         match order.way {

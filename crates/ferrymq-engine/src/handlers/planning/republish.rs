@@ -15,7 +15,7 @@ use crate::catalog::Catalog;
 use crate::dead_letters::{Origin, check_publication, failed_on_foreign_route};
 use crate::entry::{new_entry, row_of};
 use crate::handlers::messages::message_handler;
-use crate::handlers::publish::{Copies, Publication, copy_handler, is_retained_there};
+use crate::handlers::publish::{Copies, Publication, Room, copy_handler, is_retained_there};
 use crate::jobs::Fate;
 use crate::journal::{Detail, PUBLISHED};
 use crate::limits::MOVE_BYTES_MAX;
@@ -37,7 +37,7 @@ pub(crate) fn topic_of_origin(
 
 impl Moving {
     /// The body behind the headers of the row, if the message was read.
-    fn body(&self) -> Option<Bytes> {
+    pub(super) fn body(&self) -> Option<Bytes> {
         let message = self.message.as_ref()?;
         let split = self.row.header.len().saturating_sub(message.header.len());
         Some(message.body.slice(split..))
@@ -156,7 +156,7 @@ impl PlanningHandler<'_> {
                 ReasonCode::PUBLICATION_FAILURE
             });
         }
-        self.reserve_copies(&copies, order, plan)?;
+        self.reserve_bytes(copies.room(), order.dry_run, plan)?;
         if order.dry_run {
             plan.operation.reserved.clone_from(&copies.planned);
         }
@@ -170,14 +170,13 @@ impl PlanningHandler<'_> {
             && newest.is_none_or(|entry| entry.put_time <= descriptor.put_time)
     }
 
-    /// Counts the copies against memory, the journal and the plan's write set.
-    fn reserve_copies(
+    /// Counts new bodies and rows against memory, the journal and the plan's write set.
+    pub(super) fn reserve_bytes(
         &mut self,
-        copies: &Copies,
-        order: &Order<'_>,
+        room: Room,
+        dry_run: bool,
         plan: &mut Plan,
     ) -> Result<(), ReasonCode> {
-        let room = copies.room();
         let write_set_max = self.catalog.limits().write_set_bytes_max;
         if room.write_bytes > write_set_max {
             return Err(ReasonCode::MSG_TOO_BIG_FOR_Q_MGR);
@@ -192,7 +191,7 @@ impl PlanningHandler<'_> {
         room.check_memory(self.bodies)?;
         let left = self.catalog.retry_room().checked_sub(room.write_bytes);
         let left = left.ok_or(ReasonCode::STORAGE_MEDIUM_FULL)?;
-        if !order.dry_run {
+        if !dry_run {
             self.catalog.set_retry_room(left);
         }
         plan.copy_bytes = bytes;
@@ -206,6 +205,7 @@ impl PlanningHandler<'_> {
         for copy in copies.addressed {
             let (queue, sequence) = (copy.queue, self.journal.next_sequence());
             let mut entry = new_entry(&copy.message, sequence, State::Uncommitted);
+            entry.is_demoted = copy.is_demoted;
             if entry.is_persistent() {
                 entry.body = shared.unwrap_or(entry.body);
                 let body = self

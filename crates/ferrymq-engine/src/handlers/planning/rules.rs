@@ -120,7 +120,10 @@ impl PlanningHandler<'_> {
     ) -> Result<(), ReasonCode> {
         let origin = moving.origin.queue.as_ref();
         let origin = origin.filter(|_| moving.origin.elsewhere.is_none());
-        let name = origin.unwrap_or(&moving.from).poison_queue();
+        let name = origin.map_or_else(
+            || moving.from.poison_queue(),
+            |name| self.poison_queue_of(name, &moving.origin),
+        );
         let target = self.off_queue(step, name.as_str(), Usage::Poison, plan)?;
         let (mut descriptor, mut header) =
             (moving.row.descriptor.clone(), moving.row.header.clone());
@@ -179,6 +182,7 @@ impl PlanningHandler<'_> {
                     && !failed_on_foreign_route(self.catalog.qmgr(), &moving.row)
             })
             .ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
+        let name = self.present_origin(&name, &moving.origin, plan)?;
         let target = match self.catalog.qmgr().queues.get(&name) {
             Some(Queue::Local(local)) => local.clone(),
             Some(Queue::Remote(_) | Queue::Alias(_) | Queue::Model(_)) | None => {
@@ -190,7 +194,7 @@ impl PlanningHandler<'_> {
         let mut record = descriptor.failure.take().unwrap_or_default();
         record.faulted = true;
         descriptor.failure = Some(record);
-        let is_persistent = moving.entry.is_persistent();
+        let is_persistent = moving.entry.is_persistent() && !target.definition_type.is_temporary();
         self.plan_order(moving, &target, (descriptor, header), order, plan)?;
         if let Some(q) = self.queues.get_mut(target.base.id) {
             q.fault();
@@ -259,10 +263,11 @@ impl PlanningHandler<'_> {
         if let Some((due, act)) = verdict.act
             && due <= step.now
         {
-            if act == Act::Cycle
-                && topic_of_origin(self.catalog, &row, &origin).is_some()
-                && !self.prepare_publication(step, (queue, sequence), plan)
-            {
+            let publishes =
+                act == Act::Cycle && topic_of_origin(self.catalog, &row, &origin).is_some();
+            let demotes =
+                matches!(act, Act::Cycle | Act::Fault) && origin.is_temporary(self.catalog);
+            if (publishes || demotes) && !self.prepare_body(step, (queue, sequence), plan) {
                 return;
             }
             let rule = verdict.rule.as_ref();
@@ -283,8 +288,8 @@ impl PlanningHandler<'_> {
         }
     }
 
-    /// A publication needs its body and a write set of its own. Returns whether `plan` has both; otherwise the rule acts once it has.
-    fn prepare_publication(
+    /// Returns whether `plan` has the body of the message, and is for it alone; otherwise the rule acts once there is such a plan.
+    fn prepare_body(
         &mut self,
         step: &mut Step<'_>,
         (queue, sequence): (ObjectId, Sequence),

@@ -7,6 +7,7 @@
 //! Source: IBM MQ, "Distributed publish/subscribe networks", for what it looks like; how is ours.
 
 use ferrymq_objects::PublicationDelivery;
+use ferrymq_types::amqp::JmsView;
 use ferrymq_types::{
     AccountReason, Message, MessageDescriptor, MessageId, Persistence, Properties, Property,
     PropertyValue, QueueName, ReasonCode,
@@ -39,7 +40,9 @@ impl Publication {
             properties.push(Property { name, value });
         }
         d.properties = Properties::new(properties)?;
-        d.message_id = MessageId::NONE;
+        if !JmsView::new(d).has_senders_id() {
+            d.message_id = MessageId::NONE;
+        }
         Ok(message)
     }
 }

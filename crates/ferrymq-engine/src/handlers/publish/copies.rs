@@ -7,6 +7,7 @@ use std::sync::Arc;
 use ferrymq_objects::{
     DefinitionType, LocalQueue, PublicationCorrelation, PublicationPriority, Queue, RETAINED_QUEUE,
 };
+use ferrymq_types::amqp::JmsView;
 use ferrymq_types::{
     BodyId, DeadLetterHeader, Message, MessageDescriptor, MessageId, ObjectId, Persistence,
     Properties, Property, PropertyValue, QueueName, ReasonCode, ReportOptions, RequestedReport,
@@ -16,6 +17,7 @@ use ferrymq_types::{
 use super::{CopyHandler, PublishHandler};
 use crate::api::{Failure, ObjectName, Put, State, Step};
 use crate::bodies::{Bodies, memory_bytes};
+use crate::dead_letters::record_header;
 use crate::entry::{ROW_BYTES, new_entry};
 use crate::handlers::commit::commit_handler;
 use crate::handlers::messages::message_handler;
@@ -24,7 +26,7 @@ use crate::handlers::routing::{Checked, Report, routing_handler};
 use crate::journal::{Journal, Note};
 use crate::queues::Queues;
 use crate::routes::Wish;
-use crate::topics::{PERSISTENCE_PROPERTY, Subscription, TOPIC_PROPERTY};
+use crate::topics::{PERSISTENCE_PROPERTY, Subscription, TOPIC_PROPERTY, is_managed};
 
 /// `USERDATA` of the subscription: `MQSubUserData`.
 const USER_DATA_PROPERTY: &str = "mqps.Sud";
@@ -72,13 +74,13 @@ impl Publication {
         Properties::new(all)
     }
 
-    /// What a subscriber gets, before it is known what its queue says. Except for JMS, each copy has an id of its own.
+    /// What a subscriber gets, before it is known what its queue says. Except from or to JMS, each copy has an id of its own.
     fn copy_for(&self, subscription: &Subscription) -> Result<Message, ReasonCode> {
         let terms = &subscription.terms;
         let mut message = self.message.clone();
         let d = &mut message.descriptor;
         d.properties = self.properties(subscription)?;
-        if subscription.jms.is_none() {
+        if subscription.jms.is_none() && !JmsView::new(d).has_senders_id() {
             d.message_id = MessageId::NONE;
         }
         match terms.correlation {
@@ -112,6 +114,7 @@ impl Publication {
 pub(crate) struct Addressed {
     pub(crate) queue: ObjectId,
     pub(crate) message: Message,
+    pub(crate) is_demoted: bool,
     pub(crate) report: Option<Report>,
     /// The topic whose retained publication it is.
     pub(crate) retains: Option<TopicString>,
@@ -308,6 +311,7 @@ impl CopyHandler<'_> {
                     let report = self.report_of_copy(step, &checked);
                     copies.addressed.push(Addressed {
                         queue: checked.queue,
+                        is_demoted: is_persistent(&message) && !is_persistent(&checked.message),
                         message: checked.message,
                         report,
                         retains: None,
@@ -328,6 +332,7 @@ impl CopyHandler<'_> {
         copies.addressed.push(Addressed {
             queue,
             message,
+            is_demoted: false,
             report: None,
             retains: None,
         });
@@ -390,6 +395,16 @@ impl CopyHandler<'_> {
             &me,
             step.now,
         );
+        if is_managed(&name.queue)
+            && name.queue_manager.is_none()
+            && let Ok(queue) = self.catalog.local(&name.queue)
+        {
+            let here = &self.catalog.qmgr().attributes.name;
+            record_header(&mut descriptor, &header, here, self.catalog.myself());
+            if let Some(record) = &mut descriptor.failure {
+                self.queues.note_subscriber(self.catalog, queue, record);
+            }
+        }
         if descriptor.message_id.is_none() {
             descriptor.message_id = self.journal.next_message_id(self.catalog);
         }
@@ -419,6 +434,7 @@ impl CopyHandler<'_> {
         copies.addressed.push(Addressed {
             queue: checked.queue,
             message: checked.message,
+            is_demoted: false,
             report: None,
             retains: Some(topic.clone()),
         });
@@ -480,6 +496,7 @@ impl PublishHandler<'_> {
         for copy in copies.addressed {
             let sequence = self.journal.next_sequence();
             let mut entry = new_entry(&copy.message, sequence, State::Uncommitted);
+            entry.is_demoted = copy.is_demoted;
             let Room {
                 bytes, write_bytes, ..
             } = charged.add(&copy.message);

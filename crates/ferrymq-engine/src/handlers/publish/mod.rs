@@ -29,7 +29,7 @@ use crate::transactions::Transactions;
 use copies::PUBLICATION_PROPERTIES;
 
 pub(crate) use cluster::is_retained_there;
-pub(crate) use copies::{Copies, Publication};
+pub(crate) use copies::{Copies, Publication, Room};
 
 handler! {
     PublishHandler, publish_handler! in publish;

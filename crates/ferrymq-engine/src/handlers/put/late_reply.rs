@@ -31,7 +31,7 @@ impl PutHandler<'_> {
             .catalog
             .discards_replies(name, self.connections.is_jms(connection))
         {
-            return Err(why);
+            return Err(self.catalog.explain_unknown(name, why));
         }
         let mut message_id = put.descriptor.message_id;
         if message_id.is_none() {

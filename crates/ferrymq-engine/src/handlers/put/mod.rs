@@ -109,8 +109,16 @@ impl PutHandler<'_> {
             .check_quiescing(put.options.fail_if_quiescing)?;
         let (syncpoint, token, due) = (put.syncpoint, put.token, put.options.deliver_at);
         let qmgr = Arc::clone(self.catalog.qmgr());
-        let wish = self.connections.wish(connection, &put);
-        let mut route = match routing_handler!(self).route(&qmgr, &name, &wish) {
+        let mut wish = self.connections.wish(connection, &put);
+        let mut route = routing_handler!(self).route(&qmgr, &name, &wish);
+        // The member that the handle was bound to has left. Frameworks cache JMS producers, and never open them again.
+        if matches!(&route, Err(why) if why.reason == ReasonCode::OBJECT_CHANGED)
+            && self.connections.is_jms(connection)
+        {
+            wish.place = None;
+            route = routing_handler!(self).route(&qmgr, &name, &wish);
+        }
+        let mut route = match route {
             Ok(route) => route,
             Err(why) => return self.discard_if_late(step, connection, &put, why),
         };
@@ -177,6 +185,7 @@ impl PutHandler<'_> {
                     unit,
                     checked.queue,
                     checked.message,
+                    checked.is_demoted,
                     bytes,
                     write_bytes,
                 );
@@ -186,9 +195,14 @@ impl PutHandler<'_> {
                 }
                 Position::ZERO
             }
-            (None, None) if due.is_none() => {
-                self.put_now(step, connection, checked.queue, checked.message, token)
-            }
+            (None, None) if due.is_none() => self.put_now(
+                step,
+                connection,
+                checked.queue,
+                checked.message,
+                checked.is_demoted,
+                token,
+            ),
             (None, report) => {
                 // The message, its delay and its report: all or nothing.
                 let record = match token {
@@ -205,6 +219,7 @@ impl PutHandler<'_> {
                     unit,
                     checked.queue,
                     checked.message,
+                    checked.is_demoted,
                     bytes,
                     write_bytes,
                 );
@@ -274,10 +289,12 @@ impl PutHandler<'_> {
         connection: ConnectionId,
         queue: ObjectId,
         message: Message,
+        is_demoted: bool,
         token: Option<UnitOfWorkId>,
     ) -> Position {
         let sequence = self.journal.next_sequence();
-        let entry = new_entry(&message, sequence, State::Available);
+        let mut entry = new_entry(&message, sequence, State::Available);
+        entry.is_demoted = is_demoted;
         let outcome = token.map(|id| UnitOfWorkRow {
             id,
             outcome: UnitOfWorkOutcome::Committed,

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use ferrymq_objects::ClusterMember;
-use ferrymq_selector::MessageFields;
+use ferrymq_selector::QueuedFields;
 use ferrymq_types::{
     DeliveryCount, Message, ObjectId, Persistence, Position, ReasonCode, Sequence, UnitOfWorkId,
 };
@@ -101,16 +101,12 @@ impl RedistributeHandler<'_> {
             resolved_queue_manager: me.to_string(),
         };
         let wish = Wish {
-            message: MessageFields {
-                descriptor,
-                backout_count: descriptor.backouts(delivery.count),
-                now: step.now,
-            },
+            message: QueuedFields::new(descriptor, message.front(), delivery.count, step.now),
             length: 0,
             is_addressed: false,
         };
         self.redistribution.note_arrival(queue, &wish, step.now);
-        commit_handler!(self).put_in_unit(unit, id, message, bytes, write_bytes);
+        commit_handler!(self).put_in_unit(unit, id, message, false, bytes, write_bytes);
         let sequence = Sequence::new(self.journal.last_sequence());
         self.queues.set_backouts(id, sequence, delivery.count);
         self.transactions

@@ -8,7 +8,7 @@ mod selection;
 
 use std::sync::Arc;
 
-use ferrymq_selector::MessageFields;
+use ferrymq_selector::QueuedFields;
 use ferrymq_types::{
     Message, MessageRow, ObjectId, Placement, Sequence, Timestamp, TransmissionHeader,
 };
@@ -157,11 +157,12 @@ impl RedistributeHandler<'_> {
             return;
         }
         let wish = Wish {
-            message: MessageFields {
-                descriptor: &first.descriptor,
-                backout_count: first.descriptor.backouts(entry.backout_count),
-                now: step.now,
-            },
+            message: QueuedFields::new(
+                &first.descriptor,
+                &first.header,
+                entry.backout_count,
+                step.now,
+            ),
             length: parcel.iter().map(|(_, e)| e.length).max().unwrap_or(0),
             is_addressed: has(Placement::Addressed),
         };

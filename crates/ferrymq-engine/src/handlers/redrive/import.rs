@@ -107,6 +107,8 @@ impl RedriveHandler<'_> {
         }
         let usage = if name.is_poison_queue() {
             Usage::Poison
+        } else if let Some(usage) = self.queues.usage_of_target(self.catalog, name) {
+            usage
         } else {
             let source = self
                 .catalog

@@ -12,9 +12,10 @@ use std::ops::Bound::Excluded;
 use std::sync::Arc;
 
 use ferrymq_deadletter::cause_hash;
-use ferrymq_selector::MessageFields;
+use ferrymq_selector::QueuedFields;
 use ferrymq_types::{
-    Message, MessageDescriptor, MessageRow, ObjectId, Position, ReasonCode, Sequence, Timestamp,
+    DeadLetter, Message, MessageDescriptor, MessageRow, ObjectId, Position, ReasonCode, Sequence,
+    Timestamp,
 };
 
 use super::handler;
@@ -94,7 +95,21 @@ impl Move {
         }
     }
 
-    /// Whether a message must be read whole: no store keeps its body, or it may be published.
+    /// Whether the target may be a temporary queue, which keeps bodies in memory.
+    fn may_demote(&self, catalog: &Catalog, row: &MessageRow, origin: &Origin) -> bool {
+        match &self.to {
+            MoveTo::Origin => origin.is_temporary(catalog),
+            MoveTo::Queue(queue) | MoveTo::Forward { queue, .. } => {
+                catalog.is_temporary_queue(queue) || origin.is_temporary(catalog)
+            }
+            MoveTo::Back => intervention_of(&row.descriptor)
+                .and_then(|done| done.moved.as_ref())
+                .is_some_and(|moved| catalog.is_temporary_queue(&moved.from)),
+            MoveTo::Edited(_) | MoveTo::Nowhere { .. } | MoveTo::Here => false,
+        }
+    }
+
+    /// Whether a message must be read whole: no store keeps its body before or after the move, or it may be published.
     fn needs_body(
         &self,
         catalog: &Catalog,
@@ -106,7 +121,7 @@ impl Move {
             self.to,
             MoveTo::Origin | MoveTo::Queue(_) | MoveTo::Forward { .. }
         );
-        self.takes_bytes() && !entry.is_persistent()
+        self.takes_bytes() && (!entry.is_persistent() || self.may_demote(catalog, row, origin))
             || may_publish && topic_of_origin(catalog, row, origin).is_some()
     }
 }
@@ -142,11 +157,7 @@ impl MoveFilter {
             && self.since.is_none_or(|at| time >= at)
             && self.until.is_none_or(|at| time < at)
             && self.selector.as_ref().is_none_or(|selector| {
-                selector.matches(&MessageFields {
-                    descriptor: d,
-                    backout_count: d.backouts(entry.backout_count),
-                    now,
-                })
+                selector.matches(&QueuedFields::new(d, &row.header, entry.backout_count, now))
             })
     }
 }
@@ -326,13 +337,9 @@ impl RedriveHandler<'_> {
         row: &'a MessageRow,
     ) -> (Origin, &'a str) {
         let mut origin = origin_of(self.catalog, row);
-        let cause = match row
-            .descriptor
-            .failure
-            .as_ref()
-            .and_then(|record| record.current.as_ref())
-        {
-            Some(death) => death.cause.as_str(),
+        let dead = DeadLetter::of(&row.descriptor, &row.header);
+        let cause = match dead.and_then(|dead| dead.cause()) {
+            Some(cause) => cause,
             None if origin.reason.is_none() && self.queues.is_dead(queue, sequence) => HEADERLESS,
             None => self.dead_letters.last_cause(self.queues, queue, sequence),
         };

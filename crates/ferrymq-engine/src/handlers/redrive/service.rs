@@ -3,8 +3,8 @@
 use ferrymq_types::{AccountReason, MessageRow, ObjectId, Sequence};
 
 use super::RedriveHandler;
-use crate::api::{State, Step};
-use crate::dead_letters::{Act, by_rule, origin_of};
+use crate::api::Step;
+use crate::dead_letters::{Act, by_rule, is_open_to_rules, origin_of};
 use crate::handlers::moves::move_handler;
 use crate::handlers::planning::{Apart, Plan, planning_handler};
 use crate::queues::Leaving;
@@ -75,7 +75,7 @@ impl RedriveHandler<'_> {
                 .queues
                 .get(queue)
                 .is_some_and(|q| q.attention(sequence).is_some());
-            if entry.state != State::Available || is_new && is_noted {
+            if !is_open_to_rules(&entry) || is_new && is_noted {
                 continue;
             }
             let origin = origin_of(self.catalog, &row);

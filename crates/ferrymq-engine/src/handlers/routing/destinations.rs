@@ -13,6 +13,7 @@ use super::{RoutingHandler, with_transmission_header};
 use crate::api::{ObjectName, Step};
 use crate::bodies::memory_bytes;
 use crate::catalog::Catalog;
+use crate::dead_letters::mark_local_failure;
 use crate::routes::Wish;
 
 /// A queue that takes a message: a local one, or the transmission queue on the way to another queue manager.
@@ -183,12 +184,13 @@ pub(crate) fn on_its_way(
     catalog: &Catalog,
     step: &Step<'_>,
     destination: &Destination,
-    (descriptor, header): (MessageDescriptor, Bytes),
+    (mut descriptor, header): (MessageDescriptor, Bytes),
 ) -> (MessageDescriptor, Bytes) {
     let Some((queue, queue_manager)) = &destination.remote else {
         return (descriptor, header);
     };
     let me = &catalog.qmgr().attributes.name;
+    let header = mark_local_failure(me, &mut descriptor, header);
     let names = (queue, Some(queue_manager));
     let wrapped = with_transmission_header(me, descriptor, &header, Bytes::new(), names, step);
     (wrapped.descriptor, wrapped.header)

@@ -42,6 +42,8 @@ handler! {
 pub(crate) struct Checked {
     pub(crate) queue: ObjectId,
     pub(crate) message: Message,
+    /// It is persistent for its sender, but its temporary queue stores nothing.
+    pub(crate) is_demoted: bool,
     /// Without the names, which [`Route::resolved`] gives.
     pub(crate) done: PutDone,
 }
@@ -70,7 +72,9 @@ impl<'a> Route<'a> {
         let Queue::Local(queue) = qmgr.queues.get(&name.queue)? else {
             return None;
         };
-        (queue.base.put != Enabled::No).then_some(Self {
+        let is_direct =
+            queue.base.put != Enabled::No && !name.queue.collides_with(&queue.base.name);
+        is_direct.then_some(Self {
             queue,
             remote: None,
             is_fixed: true,
@@ -157,16 +161,17 @@ impl RoutingHandler<'_> {
         }
         descriptor.priority = put.priority.unwrap_or(route.default_priority);
         descriptor.persistence = put.persistence.unwrap_or(route.default_persistence);
+        let mut is_demoted = false;
         match descriptor.persistence {
             Persistence::Persistent
                 if queue.definition_type == DefinitionType::TemporaryDynamic =>
             {
-                if !is_of_jms(&descriptor) && !self.catalog.is_jms_queue(queue.base.id) {
+                if !may_demote(self.catalog, queue, &descriptor) {
                     let reason = ReasonCode::PERSISTENT_NOT_ALLOWED;
                     return Err(Failure::of(reason, &queue.base.name));
                 }
-                // JMS sends persistent messages by default, also to temporary queues, and an MQ reply copies that.
                 descriptor.persistence = Persistence::NonPersistent;
+                is_demoted = true;
             }
             Persistence::Persistent if !self.catalog.puts_allowed() => {
                 return Err(ReasonCode::STORAGE_MEDIUM_FULL.into());
@@ -237,6 +242,7 @@ impl RoutingHandler<'_> {
         Ok(Checked {
             queue: queue.base.id,
             message,
+            is_demoted,
             done,
         })
     }
@@ -262,6 +268,15 @@ impl RoutingHandler<'_> {
             }
         }
     }
+}
+
+/// Whether a temporary queue accepts a persistent message. JMS sends those by default, and an MQ reply copies that.
+pub(crate) fn may_demote(
+    catalog: &Catalog,
+    queue: &LocalQueue,
+    descriptor: &MessageDescriptor,
+) -> bool {
+    is_of_jms(descriptor) || catalog.is_jms_queue(queue.base.id)
 }
 
 /// Whether it was put over AMQP, or is a native reply to a JMS request, whose persistence it copies.

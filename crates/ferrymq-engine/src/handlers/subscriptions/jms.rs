@@ -3,7 +3,7 @@
 //! Source: Jakarta Messaging 3.1, "Receiving messages from topics".
 
 use ferrymq_objects::Attributes;
-use ferrymq_selector::SELECTOR_LENGTH_MAX;
+use ferrymq_selector::CONSUMER_SELECTOR_LENGTH_MAX;
 use ferrymq_types::{AttributeValue, Position, ReasonCode};
 
 use super::{SubscriptionHandler, differences};
@@ -14,9 +14,9 @@ use crate::topics::{JmsTerms, Subscription, jms_subscription_name};
 
 /// `SELECTOR` holds one line, so line breaks and tabs between tokens become spaces. 2519 for a control character in a string.
 fn one_line(selector: &str) -> Result<String, Failure> {
-    if selector.trim().len() > SELECTOR_LENGTH_MAX {
+    if selector.trim().len() > CONSUMER_SELECTOR_LENGTH_MAX {
         let text = format!(
-            "the selector of a subscription can have {SELECTOR_LENGTH_MAX} bytes; shorten it with IN or LIKE"
+            "the selector of a subscription can have {CONSUMER_SELECTOR_LENGTH_MAX} bytes; shorten it with IN or LIKE"
         );
         return Err(Failure::of(ReasonCode::SELECTION_STRING_ERROR, &text));
     }

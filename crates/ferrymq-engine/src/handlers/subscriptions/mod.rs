@@ -5,9 +5,10 @@ mod jms;
 mod retained;
 
 use ferrymq_objects::{
-    Attributes, DefaultInputUse, DefinitionType, Enabled, KeptObject, ModelQueue, Queue,
+    Attributes, Command, DefaultInputUse, DefinitionType, Enabled, KeptObject, ModelQueue, Queue,
     SubscriptionTerms,
 };
+use ferrymq_selector::SELECTOR_LENGTH_MAX;
 use ferrymq_types::{
     AttributeValue, Change, CorrelationId, ObjectId, Position, QueueName, ReasonCode,
 };
@@ -18,7 +19,7 @@ use crate::api::{
     Opened, Reply, RequestId, Step, Subscribe, Subscribed, TopicName,
 };
 use crate::bodies::Bodies;
-use crate::catalog::{Catalog, Owner};
+use crate::catalog::{Catalog, NameFormat, Owner};
 use crate::connections::Connections;
 use crate::dead_letters::DeadLetters;
 use crate::events::Events;
@@ -32,7 +33,7 @@ use crate::requests::Requests;
 use crate::routes::Routes;
 use crate::topics::{
     DURABLE_QUEUES, JmsTerms, NON_DURABLE_QUEUES, Origin, SUBSCRIPTIONS_MAX, Subscription,
-    TopicHandle, Topics, is_temporary_topic, resolve_topic,
+    TopicHandle, Topics, UNNAMED, is_temporary_topic, resolve_topic,
 };
 use crate::transactions::Transactions;
 
@@ -54,9 +55,6 @@ handler! {
         requests: Requests,
     }
 }
-
-/// What a subscription is called that was given no name.
-const UNNAMED: &str = "SYSTEM.SUBSCRIPTION.";
 
 /// Its `BOTHRESH` and `BOQNAME`, where set, apply to the queues of JMS subscriptions.
 const JMS_MODEL_QUEUE: &str = "SYSTEM.JMS.MODEL.QUEUE";
@@ -310,6 +308,15 @@ impl SubscriptionHandler<'_> {
             name => name.to_owned(),
         };
         let (terms, mut definition) = self.wanted_terms(wanted, &name)?;
+        if wanted.durable
+            && terms.selector.len() > SELECTOR_LENGTH_MAX
+            && self.catalog.command_version() < Command::VERSION_OF_FULL_NAMES
+        {
+            let text = format!(
+                "a durable subscription's selector can have {SELECTOR_LENGTH_MAX} bytes until all nodes are upgraded"
+            );
+            return Err(Failure::of(ReasonCode::NODES_TOO_OLD, &name).explained(&text));
+        }
         definition.altered = step.now;
         let attributes = self.topics.attributes(terms.topic.as_str());
         if attributes.subscribe == Enabled::No {
@@ -396,7 +403,7 @@ impl SubscriptionHandler<'_> {
             None => ModelQueue::for_subscriptions(durable),
         };
         let (name, _) = provisioning_handler!(self)
-            .dynamic_name(names)
+            .dynamic_name(names, NameFormat::Counter)
             .map_err(|failure| failure.reason)?;
         let mut definition = model.queue(ObjectId::ZERO, name.clone(), step.now);
         if subscription.jms.is_some() {

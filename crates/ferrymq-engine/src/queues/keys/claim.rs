@@ -13,13 +13,14 @@ pub(crate) enum Style {
     Prefetches,
     /// Once the earlier ones have joined a transaction. Its client returns the buffer at a rollback.
     JmsTransacted,
-    /// Once it is seen to acknowledge in batches.
+    /// By a get that does not wait, which shows that its application has had the earlier ones.
     JmsAcknowledged,
 }
 
 /// The unit of work of a get.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Holder {
+    /// For JMS consumers that share their keys, that of the first.
     pub(crate) unit: UnitOfWorkId,
     pub(crate) style: Style,
     /// It asks for particular messages, and may not want the next of their key.

@@ -2,6 +2,7 @@
 
 use ferrymq_objects::LocalQueue;
 use ferrymq_types::{MessageDescriptor, PropertyValue};
+use xxhash_rust::xxh3::xxh3_64;
 
 /// Stands for the value of a key. Two values with the same hash are ordered together, which keeps the order of each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,10 +33,7 @@ impl KeyHash {
         Some(Self::of_bytes(text.as_bytes()))
     }
 
-    /// FNV-1a.
     fn of_bytes(bytes: &[u8]) -> Self {
-        Self(bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash: u64, byte| {
-            (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
-        }))
+        Self(xxh3_64(bytes))
     }
 }

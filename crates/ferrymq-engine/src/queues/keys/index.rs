@@ -5,6 +5,7 @@ use std::ops::Bound::{Excluded, Included};
 
 use ferrymq_types::{ObjectId, Position, Priority, Sequence, UnitOfWorkId};
 
+use super::backlog::Backlog;
 use super::claim::{Claim, Holder, Style};
 use super::hash::KeyHash;
 use super::sessions::Sessions;
@@ -26,6 +27,8 @@ struct Offer {
 #[derive(Debug, Default)]
 struct KeyState {
     messages: u64,
+    /// Those that are not locked, without uncommitted and scheduled puts.
+    waiting: Backlog,
     /// The removal of its earlier messages is durable with this write set.
     removed_at: Position,
     offer: Option<Offer>,
@@ -44,15 +47,13 @@ impl KeyState {
     }
 }
 
-/// A message with a key takes 32 bytes more than one without, and a key about 200.
+/// A message with a key takes up to 32 bytes more than one without, and a key about 280.
 #[derive(Debug, Default)]
 pub(in crate::queues) struct KeyIndex {
     /// The available messages, blocked or not. They are apart from those without a key, so that no get passes over them.
     ready: RestingMessages,
     key_of: Ordered<Sequence, KeyHash>,
-    /// The messages of each key that are not locked, without uncommitted and scheduled puts.
-    waiting: Ordered<(KeyHash, Sequence), ()>,
-    /// Those of them that are not available.
+    /// The waiting messages that are not available.
     withheld: BTreeSet<(KeyHash, Sequence)>,
     keys: BTreeMap<KeyHash, KeyState>,
     offers: BTreeSet<Offer>,
@@ -74,6 +75,10 @@ impl KeyIndex {
     /// The caller follows each change with [`Self::track`], [`Self::remove`] or [`Self::rebuild`].
     pub(in crate::queues) const fn ready_mut(&mut self) -> &mut RestingMessages {
         &mut self.ready
+    }
+
+    pub(super) const fn sessions(&self) -> &Sessions {
+        &self.sessions
     }
 
     pub(super) const fn sessions_mut(&mut self) -> &mut Sessions {
@@ -108,17 +113,18 @@ impl KeyIndex {
         let Some(key) = self.key_of(sequence) else {
             return;
         };
+        let Some(state) = self.keys.get_mut(&key) else {
+            return;
+        };
         let is_scheduled = entry.state == State::Delayed && entry.backout_count == 0;
         self.withheld.remove(&(key, sequence));
         if entry.state == State::Locked {
-            self.waiting.remove((key, sequence));
-            if let Some(state) = self.keys.get_mut(&key) {
-                state.claim.get_or_insert_default().lock(sequence);
-            }
+            state.waiting.remove(sequence);
+            state.claim.get_or_insert_default().lock(sequence);
         } else if entry.state == State::Uncommitted || is_scheduled {
-            self.waiting.remove((key, sequence));
+            state.waiting.remove(sequence);
         } else {
-            self.waiting.insert((key, sequence), ());
+            state.waiting.insert(sequence);
             if entry.state != State::Available {
                 self.withheld.insert((key, sequence));
             }
@@ -141,7 +147,7 @@ impl KeyIndex {
                 .as_ref()
                 .is_some_and(|claim| claim.has(sequence))
             {
-                self.waiting.remove((key, sequence));
+                state.waiting.remove(sequence);
                 self.withheld.remove(&(key, sequence));
             }
         }
@@ -187,7 +193,7 @@ impl KeyIndex {
             return;
         };
         let offer = state.audience().and_then(|to| {
-            let place = self.ready.locate(first_waiting(&self.waiting, key)?)?;
+            let place = self.ready.locate(state.waiting.first()?)?;
             Some(Offer { to, place })
         });
         let before = std::mem::replace(&mut state.offer, offer);
@@ -207,8 +213,10 @@ impl KeyIndex {
     pub(in crate::queues) fn rebuild(&mut self) {
         self.ready.file_all();
         for (sequence, key) in self.key_of.iter() {
-            if self.ready.locate(sequence).is_some() {
-                self.waiting.insert((*key, sequence), ());
+            if self.ready.locate(sequence).is_some()
+                && let Some(state) = self.keys.get_mut(key)
+            {
+                state.waiting.insert(sequence);
             }
         }
         let keys: Vec<KeyHash> = self.keys.keys().copied().collect();
@@ -264,10 +272,10 @@ impl KeyIndex {
 
     /// Whether order allows a get in `unit` to take this message, which it may have hidden in order to read it.
     pub(super) fn is_next_for(&self, sequence: Sequence, unit: Option<UnitOfWorkId>) -> bool {
-        self.key_of(sequence).is_none_or(|key| {
-            let audience = self.keys.get(&key).and_then(KeyState::audience);
+        self.state_of(sequence).is_none_or(|state| {
+            let audience = state.audience();
             audience.is_some_and(|to| to.is_none() || to == unit)
-                && first_waiting(&self.waiting, key) == Some(sequence)
+                && state.waiting.first() == Some(sequence)
         })
     }
 
@@ -314,9 +322,7 @@ impl KeyIndex {
         match holder.style {
             Style::Pulls | Style::Prefetches => false,
             Style::JmsTransacted => claim().is_some_and(Claim::has_prefetched),
-            Style::JmsAcknowledged => {
-                !drains && claim().is_some() && !self.sessions.is_batching(holder.unit)
-            }
+            Style::JmsAcknowledged => !drains && claim().is_some(),
         }
     }
 
@@ -390,13 +396,7 @@ impl KeyIndex {
     pub(super) fn is_empty(&self) -> bool {
         self.keys.is_empty()
             && self.key_of.is_empty()
-            && self.waiting.is_empty()
             && self.withheld.is_empty()
             && self.offers.is_empty()
     }
-}
-
-fn first_waiting(waiting: &Ordered<(KeyHash, Sequence), ()>, key: KeyHash) -> Option<Sequence> {
-    let ((found, sequence), ()) = waiting.range(Included((key, Sequence::ZERO))).next()?;
-    (found == key).then_some(sequence)
 }

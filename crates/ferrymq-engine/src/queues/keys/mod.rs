@@ -7,6 +7,7 @@
 //! - A message is delivered only once the removal of those before it is durable.
 //! - A blocked message is still available, so browses, expiry and operators treat it like any other.
 
+mod backlog;
 mod claim;
 mod hash;
 mod index;
@@ -52,6 +53,10 @@ impl QueueState {
     fn key_hash(&self, descriptor: &MessageDescriptor) -> Option<KeyHash> {
         self.keys.as_ref()?;
         KeyHash::of(self.order_key()?, descriptor)
+    }
+
+    pub(crate) const fn is_keyed(&self) -> bool {
+        self.keys.is_some()
     }
 
     pub(crate) fn has_key_for(&self, descriptor: &MessageDescriptor) -> bool {
@@ -111,6 +116,12 @@ impl QueueState {
     ) -> bool {
         (self.keys.as_ref().zip(holder))
             .is_some_and(|(keys, holder)| keys.awaits_settlement(sequence, holder, drains))
+    }
+
+    /// Whether a JMS consumer without a transaction has settled nothing for a second.
+    pub(crate) fn is_quiet(&self, holder: Option<Holder>) -> bool {
+        (self.keys.as_ref().zip(holder))
+            .is_some_and(|(keys, holder)| keys.sessions().is_quiet(holder.unit))
     }
 
     /// The position at which the earlier messages of this one's key are durably gone.
@@ -206,10 +217,8 @@ impl Queues {
     }
 
     /// A JMS consumer has settled messages.
-    pub(crate) fn note_progress(&mut self, queue: ObjectId, unit: UnitOfWorkId, messages: usize) {
-        self.update_keys(queue, |keys| {
-            keys.sessions_mut().note_progress(unit, messages)
-        });
+    pub(crate) fn note_progress(&mut self, queue: ObjectId, unit: UnitOfWorkId) {
+        self.update_keys(queue, |keys| keys.sessions_mut().note_progress(unit));
     }
 
     /// A JMS consumer has ended.
@@ -229,7 +238,7 @@ impl Queues {
         self.key_work.checked_at = self.key_work.checked_at.min(now);
     }
 
-    /// Lets the JMS consumers go on that wait for a batch to fill, and frees the keys of idle ones.
+    /// Wakes the JMS consumers that may wait for a batch to fill, and frees the keys of idle ones.
     pub(crate) fn check_key_holders(&mut self, now: Timestamp) {
         if now.since(self.key_work.checked_at) < CHECK_INTERVAL {
             return;

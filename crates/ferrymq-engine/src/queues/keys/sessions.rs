@@ -2,8 +2,8 @@
 //!
 //! - `receive()` with `AUTO_ACKNOWLEDGE` acknowledges a message before the application processes it. A session has one thread, so that
 //!   work is over at its next acknowledgement. The consumer keeps the key until then.
-//! - `CLIENT_ACKNOWLEDGE` may wait for more messages before it acknowledges any. A consumer that settles nothing for a second is taken
-//!   to do that, until it has caught up, returns a message or settles a single one.
+//! - `CLIENT_ACKNOWLEDGE` may wait for more messages before it acknowledges any. A consumer that settles nothing for a second is
+//!   reported to its listener, which can find out whether it waits or works.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use super::hash::KeyHash;
 
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Checks without a settlement after which a consumer is batching. The first may follow the delivery at once.
+/// Checks without a settlement after which a consumer is quiet. The first may follow the delivery at once.
 const QUIET_CHECKS: u16 = 5;
 
 /// As many as take five minutes. A consumer that is quiet for so long loses its last key, because it may never ask again.
@@ -30,7 +30,6 @@ struct Session {
     last_key: Option<KeyHash>,
     keeps_no_key: bool,
     quiet_checks: u16,
-    is_batching: bool,
 }
 
 #[derive(Debug, Default)]
@@ -56,16 +55,14 @@ impl Sessions {
         };
         session.unsettled = session.unsettled.saturating_sub(1);
         session.quiet_checks = 0;
-        session.is_batching &= consumed.is_some() && session.unsettled > 0;
         if consumed.is_some() && delivery > session.acknowledged && !session.keeps_no_key {
             (session.acknowledged, session.last_key) = (delivery, consumed);
         }
     }
 
-    /// Restarts the second of a consumer that has settled so many messages, with or without a key.
-    pub(super) fn note_progress(&mut self, unit: UnitOfWorkId, messages: usize) {
+    /// Restarts the second of a consumer that has settled messages, with or without a key.
+    pub(super) fn note_progress(&mut self, unit: UnitOfWorkId) {
         if let Some(session) = self.0.get_mut(&unit) {
-            session.is_batching &= messages > 1;
             session.quiet_checks = 0;
         }
     }
@@ -80,8 +77,10 @@ impl Sessions {
         }
     }
 
-    pub(super) fn is_batching(&self, unit: UnitOfWorkId) -> bool {
-        self.0.get(&unit).is_some_and(|session| session.is_batching)
+    pub(super) fn is_quiet(&self, unit: UnitOfWorkId) -> bool {
+        self.0
+            .get(&unit)
+            .is_some_and(|session| session.quiet_checks >= QUIET_CHECKS)
     }
 
     pub(super) fn remove(&mut self, unit: UnitOfWorkId) {
@@ -93,7 +92,6 @@ impl Sessions {
         let mut lost = Vec::new();
         for session in self.0.values_mut() {
             session.quiet_checks = session.quiet_checks.saturating_add(1);
-            session.is_batching |= session.unsettled > 0 && session.quiet_checks >= QUIET_CHECKS;
             lost.extend(
                 session
                     .last_key

@@ -152,7 +152,8 @@ fn g4_policies_for_all_queues_are_not_for_the_one_that_deadq_names() {
     w.put(put("A", "x"));
     fail_once(&mut w, "A", 1);
     fail_once(&mut w, "DLQ", 2);
-    assert_eq!(w.browse_texts("DLQ"), ["x"], "nothing is delayed there");
+    w.pass(SECOND);
+    assert_eq!(w.browse_texts("DLQ"), ["x"], "it has the default delay");
     w.alter(|qmgr| qmgr.attributes.dead_letter_queue_name = None);
     assert!(
         w.engine.queues().threshold(

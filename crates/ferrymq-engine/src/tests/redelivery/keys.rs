@@ -8,9 +8,9 @@ use super::moves::request;
 use super::*;
 use crate::tests::handles::{self, SHARED};
 use crate::tests::harness::correlation;
-use crate::tests::prefetch::{fetch, fetched, prefetch, settle};
+use crate::tests::prefetch::{fetch, fetched, jms, prefetch, settle};
 use crate::tests::triggers::{fired, monitored};
-use crate::{ClientRequest, Many, Put, RequestId, Settlement};
+use crate::{ClientReply, ClientRequest, Many, Put, RequestId, Settlement};
 
 const ACKNOWLEDGE: Settlement = Settlement::Commit(None);
 
@@ -67,14 +67,6 @@ fn texts(w: &World, request: RequestId) -> String {
         .map(|got| String::from_utf8_lossy(&got.message.body))
         .collect();
     texts.join(" ")
-}
-
-fn jms(w: &mut World, number: u8, is_transacted: bool) {
-    let id = unit(number);
-    w.done(
-        C1,
-        Request::Client(ClientRequest::BeginJmsPrefetch { id, is_transacted }),
-    );
 }
 
 /// Fetches from `A`, expects these texts at once, and returns the first message.
@@ -198,6 +190,34 @@ fn a_jms_transaction_gets_the_next_message_once_the_last_has_joined() {
 }
 
 #[test]
+fn a_further_consumer_of_a_jms_transaction_shares_its_keys() {
+    let mut w = ordered("a1 a2");
+    jms(&mut w, 1, true);
+    let a1 = expect(&mut w, 1, "a1");
+    w.begin(C1, unit(2));
+    settle(&mut w, 1, a1, Settlement::Join(unit(2)));
+    let begin = ClientRequest::BeginJmsPrefetch {
+        id: unit(3),
+        is_transacted: true,
+        shares_keys_with: Some(unit(1)),
+    };
+    w.done(C1, Request::Client(begin));
+    assert!(w.is_empty("A"));
+    expect(&mut w, 3, "a2");
+}
+
+#[test]
+fn a_jms_consumer_is_transacted_from_its_first_join() {
+    let mut w = ordered("a1 a2");
+    jms(&mut w, 1, false);
+    let a1 = expect(&mut w, 1, "a1");
+    let next = fetch(&mut w, "A", 1);
+    w.begin(C1, unit(2));
+    settle(&mut w, 1, a1, Settlement::Join(unit(2)));
+    assert_eq!(texts(&w, next), "a2");
+}
+
+#[test]
 fn nothing_overtakes_the_message_of_a_jms_listener_that_throws() {
     let mut w = ordered("a1 a2");
     jms(&mut w, 1, false);
@@ -209,7 +229,7 @@ fn nothing_overtakes_the_message_of_a_jms_listener_that_throws() {
 }
 
 #[test]
-fn a_jms_consumer_that_acknowledges_in_batches_gets_more_when_it_drains_or_waits() {
+fn a_jms_consumer_that_acknowledges_in_batches_gets_more_only_when_it_drains() {
     let mut w = ordered("a1 a2");
     jms(&mut w, 1, false);
     expect(&mut w, 1, "a1");
@@ -231,7 +251,11 @@ fn a_jms_consumer_that_acknowledges_in_batches_gets_more_when_it_drains_or_waits
     w.put(keyed("A", "a3"));
     w.put(keyed("A", "a4"));
     tick_for(&mut w, 2 * SECOND);
-    assert_eq!([texts(&w, next), texts(&w, other)], ["a3 a4", ""]);
+    assert!(matches!(
+        w.replies[&next].1,
+        Ok(Reply::Client(ClientReply::AwaitsSettlement))
+    ));
+    assert_eq!(texts(&w, other), "");
 
     // It was only slow.
     let a2 = fetched(&w, drain)[0];

@@ -216,6 +216,7 @@ impl Run {
                 Request::Client(ClientRequest::BeginJmsPrefetch {
                     id,
                     is_transacted: style == Style::JmsTransacted,
+                    shares_keys_with: None,
                 })
             }
         };

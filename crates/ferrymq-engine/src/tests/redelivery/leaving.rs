@@ -111,6 +111,7 @@ fn row_33_what_is_rejected_on_a_dead_letter_queue_stays_there() {
             w.put(put("DLQ", std::str::from_utf8(&got.message.body).unwrap()));
         }
         reject(&mut w, queue, 2, "still none");
+        w.pass(SECOND);
         assert_eq!(w.browse_texts(queue), ["bad"]);
         w.crash();
         assert_eq!(w.browse_texts(queue), ["bad"]);

@@ -8,6 +8,7 @@ mod jobs;
 mod keeping;
 mod keys;
 mod keys_model;
+mod last_queue;
 mod leaving;
 mod living;
 mod moves;
@@ -20,6 +21,7 @@ mod safety;
 mod service;
 mod stored_fields;
 mod strict;
+mod subscribers;
 
 use std::time::Duration;
 
@@ -415,6 +417,7 @@ fn row_33_g1_a_consumer_on_a_dead_letter_queue_may_fail_for_ever() {
     fail_once(&mut w, "A", 1);
     for number in 2..=51 {
         fail_once(&mut w, "DLQ.A", number);
+        w.pass(60 * SECOND);
     }
     let found = w.browse("DLQ.A");
     assert_eq!(

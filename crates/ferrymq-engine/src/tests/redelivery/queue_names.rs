@@ -1,6 +1,6 @@
 //! Dead-letter queues of queues whose names IBM MQ would refuse.
 
-use ferrymq_objects::Queue;
+use ferrymq_objects::{AuthorityChecks, Queue};
 
 use super::*;
 use crate::tests::handles::NOTHING;
@@ -23,7 +23,13 @@ fn a_long_name_is_stored_only_when_every_node_can_read_it() {
     w.put(put(source, "x"));
     fail_once(&mut w, source, 1);
 
-    for (version, stored) in [(12, target.mq_name()), (13, target.as_str())] {
+    for (version, checks, stored) in [
+        (12, AuthorityChecks::Disabled, target.mq_name()),
+        // The name in an open could be made to fit the hash and another profile.
+        (13, AuthorityChecks::Enabled, target.mq_name()),
+        (13, AuthorityChecks::Disabled, target.as_str()),
+    ] {
+        w.alter(|qmgr| qmgr.attributes.authority_checks = checks);
         w.command_version = version;
         w.crash();
         let open = Request::Open {

@@ -252,6 +252,37 @@ fn carry_to(name: &str, from: &mut World) -> World {
     to
 }
 
+/// Lets a message fail, and sends its dead letter towards `QM2`, by a forward or through a remote `DEADQ`.
+fn sent_away(fail: Act, is_forwarded: bool) -> World {
+    let mut world = two_routes(13);
+    let w = &mut world;
+    if is_forwarded {
+        fail(w);
+        // There it has no header, so the forward writes a new one.
+        run(w, "DLQ", MoveTo::Queue(queue_name("BO")), 1);
+        run(
+            w,
+            "BO",
+            MoveTo::Forward {
+                queue: queue_name("DLQ"),
+                queue_manager: Some(qmgr_name("QM2")),
+                header: true,
+            },
+            2,
+        );
+    } else {
+        w.alter(|qmgr| {
+            let mut central = remote(61, "CENTRAL");
+            central.transmission_queue = None;
+            qmgr.attributes.dead_letter_queue_name = Some(queue_name("CENTRAL"));
+            qmgr.queues
+                .insert(queue_name("CENTRAL"), Queue::Remote(central));
+        });
+        fail(w);
+    }
+    world
+}
+
 #[test]
 fn regression_a_remote_dead_letter_queue_does_not_guess_the_route() {
     let failures: [Act; 2] = [refuse_persistent, |w| {
@@ -263,31 +294,7 @@ fn regression_a_remote_dead_letter_queue_does_not_guess_the_route() {
         .into_iter()
         .flat_map(|fail| [(fail, false), (fail, true)])
     {
-        let w = &mut two_routes(13);
-        if is_forwarded {
-            fail(w);
-            // There it has no header, so the forward writes a new one.
-            run(w, "DLQ", MoveTo::Queue(queue_name("BO")), 1);
-            run(
-                w,
-                "BO",
-                MoveTo::Forward {
-                    queue: queue_name("DLQ"),
-                    queue_manager: Some(qmgr_name("QM2")),
-                    header: true,
-                },
-                2,
-            );
-        } else {
-            w.alter(|qmgr| {
-                let mut central = remote(61, "CENTRAL");
-                central.transmission_queue = None;
-                qmgr.attributes.dead_letter_queue_name = Some(queue_name("CENTRAL"));
-                qmgr.queues
-                    .insert(queue_name("CENTRAL"), Queue::Remote(central));
-            });
-            fail(w);
-        }
+        let w = &mut sent_away(fail, is_forwarded);
         // Our own QM2 would keep the partner's payment, and QM3 would send it there.
         for name in ["QM2", "QM3"] {
             let central = &mut carry_to(name, w);
@@ -303,12 +310,36 @@ fn regression_a_remote_dead_letter_queue_does_not_guess_the_route() {
 }
 
 #[test]
-fn regression_an_unmarked_dead_letter_from_elsewhere_is_retried_only_by_an_unambiguous_name() {
-    for author in ["backout", "operator"] {
+fn a_remote_dead_letter_queue_retries_what_failed_on_an_ordinary_queue() {
+    let fail: Act = |w| {
+        w.alter_local("A", |q| {
+            (q.backout_threshold, q.backout_requeue_name) = (1, None)
+        });
+        w.put(put("A", "payment"));
+        fail_once(w, "A", 1);
+    };
+    for is_forwarded in [false, true] {
+        let central = &mut carry_to("QM3", &mut sent_away(fail, is_forwarded));
+        central.alter(|qmgr| {
+            let mut back = local(62, "QM1");
+            back.usage = Usage::Transmission;
+            qmgr.queues.insert(queue_name("QM1"), Queue::Local(back));
+        });
+        retry(central);
+        let data = central.browse("QM1")[0].message.data();
+        let (header, length) = TransmissionHeader::read(&data, central.now).unwrap();
+        assert_eq!(header.remote_queue, "A");
+        assert_eq!(data.slice(length..), "payment");
+    }
+}
+
+#[test]
+fn regression_a_dead_letter_from_elsewhere_is_retried_only_if_marked_and_unambiguous() {
+    for author in ["backout", "operator", "local queue"] {
         for (queue, queue_manager, is_refused) in [
             ("BO", "QM1", true),
             ("THERE", "QM2", true),
-            ("OTHER", "QM2", false),
+            ("OTHER", "QM2", author != "local queue"),
         ] {
             let w = &mut two_routes(13);
             let mut dead = put("DLQ", "payment");

@@ -23,6 +23,8 @@ pub(super) enum Pending {
     /// With the confirmations that the consumer waits for.
     Settle(LinkId, Vec<(Receipt, Outcome)>),
     Join(Joining),
+    /// The removal of messages that a presettled consumer is about to be sent.
+    Remove(LinkId),
     Commit(UnitOfWorkId, Receipt),
     Rollback(UnitOfWorkId, Option<Receipt>),
 }
@@ -103,7 +105,7 @@ impl Calls {
         receipt: Option<(Receipt, Outcome)>,
     ) {
         let continues = |it: &Settling| it.link == link && it.decision == decision;
-        if !self.settling.as_ref().is_some_and(continues) {
+        if decision == Decision::FailAlone || !self.settling.as_ref().is_some_and(continues) {
             self.end_settling();
         }
         let settling = self.settling.get_or_insert(Settling {
@@ -120,9 +122,10 @@ impl Calls {
     /// What an answer is for. A consumer's call stays pending until its error.
     pub(super) fn answered(&mut self, call: u64, answer: &Answer) -> Option<Pending> {
         match (self.pending.get(&call)?, answer) {
-            (Pending::Fetch(link), Answer::Deliveries(_) | Answer::Paused(_)) => {
-                Some(Pending::Fetch(*link))
-            }
+            (
+                Pending::Fetch(link),
+                Answer::Deliveries(_) | Answer::Paused(_) | Answer::AwaitsSettlement,
+            ) => Some(Pending::Fetch(*link)),
             _ => self.pending.remove(&call),
         }
     }

@@ -8,12 +8,16 @@ use bytes::Bytes;
 use ferrymq_amqp::{AttachRequest, Command, CommandError, Error, LinkId};
 use ferrymq_engine::{Browse, BrowseStep, Get, Got, HandleId, InputUse, PropertyOption, Source};
 use ferrymq_proto::status::CallError;
+use ferrymq_types::amqp::JmsView;
 use ferrymq_types::{ReasonCode, Timestamp};
 
 use super::Peer;
 use super::calls::{Calls, Pending};
+use super::jms_buffer::{JmsBuffer, Predecessor};
 use super::presenter::Presenter;
+use super::presettled::{Measured, too_long};
 use super::settlement::{Decision, EXPIRY_MARGIN, Unsettled};
+use crate::amqp::tell;
 use crate::application::{Call, Caller, ConsumeCall, ReadCall, Wait, pauses_readers};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,7 +34,7 @@ enum Fetch {
     /// For this many.
     Waits(u32),
     Interrupted,
-    /// For a drain.
+    /// For a drain, or for further messages of a batch.
     Looks,
 }
 
@@ -53,6 +57,11 @@ pub(super) struct Consumer {
     is_paused: bool,
     unsettled: Unsettled,
     unsettled_max: u32,
+    /// Without effect for other clients.
+    buffer: JmsBuffer,
+    /// A look may find further messages of the keys that it holds.
+    may_have_more: bool,
+    measured: Option<Measured>,
 }
 
 impl Consumer {
@@ -60,7 +69,7 @@ impl Consumer {
         request: &AttachRequest,
         handle: HandleId,
         presenter: Presenter,
-        is_qpid_jms: bool,
+        buffer: Option<JmsBuffer>,
         caller: &Caller,
         calls: &mut Calls,
     ) -> Self {
@@ -69,6 +78,10 @@ impl Consumer {
             (false, true) => Mode::Presettled,
             (false, false) => Mode::Settles,
         };
+        let (is_qpid_jms, buffer) = (buffer.is_some(), buffer.unwrap_or_default());
+        let size_max = request
+            .message_size_max
+            .filter(|_| mode == Mode::Presettled);
         if !request.terminus.is_browser {
             let get = Get {
                 properties: PropertyOption::InHandle,
@@ -77,10 +90,11 @@ impl Consumer {
             let consume = ConsumeCall {
                 get: read_call(get, Wait::UntilCancelled),
                 input: InputUse::AsQueueDefined,
-                settles: mode == Mode::Settles,
+                settles: mode == Mode::Settles || size_max.is_some(),
                 // In a transaction Qpid JMS settles each message before the application gets it.
                 tells_shown: is_qpid_jms && request.is_transacted,
                 is_jms: is_qpid_jms,
+                shares_keys_with: buffer.predecessor().map(|it| it.call),
                 credit: 0,
             };
             calls.ask(Call::Prefetch(consume), Pending::Fetch(request.link));
@@ -98,11 +112,19 @@ impl Consumer {
             is_paused: false,
             unsettled: Unsettled::new(is_qpid_jms, request.is_transacted),
             unsettled_max: caller.unsettled_max(),
+            buffer,
+            may_have_more: true,
+            measured: size_max.map(Measured::new),
         }
     }
 
     pub(super) const fn is_browser(&self) -> bool {
         matches!(self.mode, Mode::Browses(_))
+    }
+
+    /// Whether it still asks for messages. One that closes has drained its credit first.
+    pub(super) const fn has_credit(&self) -> bool {
+        self.credit > 0 && !self.drains
     }
 
     pub(super) const fn call(&self) -> u64 {
@@ -113,7 +135,70 @@ impl Consumer {
         &mut self.unsettled
     }
 
+    pub(super) const fn buffer(&mut self) -> &mut JmsBuffer {
+        &mut self.buffer
+    }
+
+    /// Offers its keys to a new consumer of its session, unless the two would prefetch side by side from the start.
+    pub(super) fn as_predecessor(&self) -> Option<Predecessor> {
+        let unsettled = self.unsettled.count();
+        let shares = if self.unsettled.is_transacted() {
+            self.buffer.has_joined() || (self.credit == 0 && unsettled == 0)
+        } else {
+            self.buffer.is_closed(unsettled)
+        };
+        shares.then_some(Predecessor {
+            link: self.link,
+            call: self.call,
+            is_batching: self.buffer.is_batching(),
+        })
+    }
+
+    pub(super) fn note_declare(&mut self) {
+        let had_transaction = self.unsettled.is_transacted();
+        self.unsettled.set_transacted();
+        self.buffer
+            .note_declare(had_transaction, self.credit, self.unsettled.count());
+    }
+
+    pub(super) fn note_outcome(&mut self, tag: u64, joins: bool) {
+        let is_oldest = !self.unsettled.has_any_before(tag);
+        self.buffer.note_outcome(joins, is_oldest);
+        self.is_paused &= self.buffer.probe().is_none();
+    }
+
+    /// It holds the key of its next message. A probe tells whether it waits for that message, or still works on an earlier one.
+    pub(super) const fn await_settlement(&mut self, may_probe: bool) {
+        self.fetch = None;
+        self.may_have_more = true;
+        if !self.drains && !self.buffer.is_batching() {
+            self.is_paused = true;
+            if may_probe {
+                self.buffer.request_probe();
+            }
+        }
+    }
+
+    /// Whether [`Self::resume`] has work. The end of the back pressure that holds up a probe is not reported without credit.
+    pub(super) fn needs_timer(&self) -> bool {
+        self.buffer.delays_probe()
+            || self.buffer.wants_probe(self.credit)
+            || self.unsettled.has_deferred()
+    }
+
+    pub(super) const fn probe_settled(&mut self, proves_batching: bool) {
+        self.buffer.probe_settled(proves_batching);
+        self.is_paused &= !proves_batching;
+    }
+
+    pub(super) const fn removed(&mut self) {
+        if let Some(measured) = &mut self.measured {
+            measured.removed();
+        }
+    }
+
     pub(super) fn set_credit(&mut self, credit: u32, drains: bool) {
+        self.buffer.note_credit(credit, drains);
         (self.credit, self.drains, self.is_empty) = (credit, drains, false);
         self.is_paused &= !drains;
         if self.fetch == Some(Fetch::Looks) {
@@ -124,11 +209,13 @@ impl Consumer {
 
     pub(super) fn fetched(&mut self, mut messages: Vec<Got>, now: Timestamp) {
         self.is_empty = self.fetch.take() == Some(Fetch::Looks) && messages.is_empty();
-        messages.retain(|got| !self.unsettled.withholds(got));
+        self.may_have_more = !messages.is_empty();
         for got in &mut messages {
-            // Its queue keeps expired messages, as a backout queue does. A client would drop it.
+            // Its queue keeps expired messages, as a backout queue does. A client would drop it. A dead letter is sent without its expiry.
             let expires_at = got.message.descriptor.expires_at;
-            if expires_at.is_some_and(|at| at.saturating_add(EXPIRY_MARGIN) <= now) {
+            if expires_at.is_some_and(|at| at.saturating_add(EXPIRY_MARGIN) <= now)
+                && got.message.dead_letter().is_none()
+            {
                 Arc::make_mut(&mut got.message).descriptor.expires_at = None;
             }
         }
@@ -149,8 +236,12 @@ impl Consumer {
         self.is_paused = has_looked || !self.drains;
     }
 
-    pub(super) const fn resume(&mut self) {
+    pub(super) fn resume(&mut self, calls: &mut Calls) {
+        for sequence in self.unsettled.take_deferred() {
+            calls.settle((self.link, self.call), sequence, Decision::UNSEEN, None);
+        }
         self.is_paused = false;
+        self.buffer.note_pause();
     }
 
     pub(super) fn leave(&self, calls: &mut Calls, perhaps_shown: bool) {
@@ -167,13 +258,26 @@ impl Consumer {
     /// # Errors
     /// The link must be detached.
     pub(super) fn serve(&mut self, peer: &mut Peer<'_>, calls: &mut Calls) -> Result<(), Error> {
-        self.send(peer)?;
-        if self.credit == 0 && self.mode == Mode::Settles {
+        if self.buffer.wants_probe(self.credit) {
+            self.send_probe(peer);
+        }
+        let sent = if self.measured.is_some() {
+            self.send_measured(peer, calls)
+        } else {
+            self.send(peer)
+        };
+        let locks = self.mode == Mode::Settles || self.measured.is_some();
+        if locks && (self.credit == 0 || sent.is_err()) {
             for got in self.unsent.drain(..) {
                 calls.settle((self.link, self.call), got.sequence, Decision::UNSEEN, None);
             }
         }
-        let room = self.unsettled_max.saturating_sub(self.unsettled.count());
+        sent?;
+        if self.measured.as_ref().is_some_and(Measured::awaits_removal) {
+            return Ok(());
+        }
+        let unsettled_max = self.unsettled_max.min(self.buffer.unsettled_max());
+        let room = unsettled_max.saturating_sub(self.unsettled.count());
         let wanted = peer.connection.credit(self.link).min(room);
         match self.fetch {
             Some(Fetch::Waits(asked)) if self.drains || asked > self.credit => {
@@ -199,11 +303,59 @@ impl Consumer {
         Ok(())
     }
 
+    fn send_probe(&mut self, peer: &mut Peer<'_>) {
+        let (link, tag) = (self.link, self.unsettled.next_tag());
+        if peer
+            .connection
+            .command(Command::Probe { link, tag })
+            .is_ok()
+        {
+            self.credit = self.credit.saturating_sub(1);
+            self.buffer.probe_sent(tag);
+        }
+    }
+
+    /// Sends the messages that have been removed, and removes the next ones that fit.
+    fn send_measured(&mut self, peer: &mut Peer<'_>, calls: &mut Calls) -> Result<(), Error> {
+        let Some(measured) = self.measured.as_mut().filter(|it| !it.awaits_removal()) else {
+            return Ok(());
+        };
+        let link = self.link;
+        while peer.connection.credit(link) > 0
+            && let Some(payload) = measured.pop()
+        {
+            let tag = self.unsettled.next_tag();
+            tell(peer.connection, Command::Send { link, tag, payload });
+            self.credit = self.credit.saturating_sub(1);
+        }
+        let mut fitting = Vec::new();
+        for got in self
+            .unsent
+            .iter_mut()
+            .take(peer.connection.credit(link) as usize)
+        {
+            match measured.push(self.presenter.payload(got, peer.caller)) {
+                Ok(()) => fitting.push(got.sequence),
+                Err(error) if fitting.is_empty() => return Err(error),
+                Err(_) => break,
+            }
+        }
+        if !fitting.is_empty() {
+            self.unsent.drain(..fitting.len());
+            calls.ask(
+                Decision::Consume.into_call(self.call, fitting),
+                Pending::Remove(link),
+            );
+        }
+        Ok(())
+    }
+
     fn send(&mut self, peer: &mut Peer<'_>) -> Result<(), Error> {
         while peer.connection.credit(self.link) > 0
             && let Some(mut got) = self.unsent.pop_front()
         {
             let tag = self.unsettled.next_tag();
+            let expires_at = told_expiry(&got, peer.caller);
             let payload = self.presenter.payload(&mut got, peer.caller);
             let (link, size) = (self.link, payload.size());
             match peer
@@ -212,13 +364,8 @@ impl Consumer {
             {
                 Ok(()) => self.credit = self.credit.saturating_sub(1),
                 Err(CommandError::MessageTooLong) => {
-                    let text = format!(
-                        "the next message has {size} bytes; raise the consumer's max-message-size"
-                    );
-                    return Err(Error::from_reason(
-                        ReasonCode::MSG_TOO_BIG_FOR_CHANNEL,
-                        &text,
-                    ));
+                    self.unsent.push_front(got);
+                    return Err(too_long(size));
                 }
                 Err(_) => {
                     self.unsent.push_front(got);
@@ -226,14 +373,15 @@ impl Consumer {
                 }
             }
             if self.mode == Mode::Settles {
-                self.unsettled.insert(tag, &got);
+                self.unsettled.insert(tag, &got, expires_at);
             }
         }
         Ok(())
     }
 
     fn ask_for(&mut self, messages: u32, calls: &mut Calls) {
-        let waits = !self.drains;
+        let continues_batch = self.buffer.is_batching() && self.may_have_more;
+        let waits = !self.drains && !continues_batch;
         let Mode::Browses(handle) = self.mode else {
             self.fetch = Some(if waits {
                 Fetch::Waits(messages)
@@ -261,6 +409,13 @@ impl Consumer {
         );
         (self.call, self.fetch) = (calls.last(), Some(fetch));
     }
+}
+
+/// When the client will take this message for expired.
+fn told_expiry(got: &Got, caller: &Caller) -> Option<Timestamp> {
+    let message = &got.message;
+    message.descriptor.expires_at?;
+    JmsView::new(&message.descriptor).expiration(message.dead_letter().as_ref(), caller.now())
 }
 
 const fn read_call<R>(request: R, wait: Wait) -> ReadCall<R> {

@@ -11,7 +11,7 @@ use super::calls::{Calls, Pending};
 use super::consumer::Consumer;
 use super::presenter::Presenter;
 use super::{Bridge, Peer, refused};
-use crate::amqp::{names, tell};
+use crate::amqp::{BROWSERS_MAX, names, tell};
 use crate::application::{Answer, Call, Caller, OpenCall, object_name};
 
 /// Links of a connection. The protocol's own limit is higher, and ends the connection.
@@ -19,9 +19,6 @@ const LINKS_MAX: usize = 10_000;
 
 /// Consumers among them. The session's own limit is higher, and would refuse one only after its link is attached.
 const CONSUMERS_MAX: usize = 1000;
-
-/// Browsers among them. More waiting ones would leave the session no room for other calls.
-const BROWSERS_MAX: usize = 192;
 
 /// Bytes of all their selectors. A parsed one takes several times its length.
 const SELECTOR_BYTES_MAX: usize = 4 * 1024 * 1024;
@@ -41,14 +38,21 @@ enum Part {
     Attaching(AttachRequest),
     /// Without a destination, each message names one.
     Producer(Option<Object>),
-    Consumer(Consumer),
+    Consumer(Box<Consumer>),
     Lookup,
 }
 
 impl Link {
-    pub(super) const fn consumer(&mut self) -> Option<&mut Consumer> {
+    pub(super) fn consumer(&mut self) -> Option<&mut Consumer> {
         match &mut self.part {
             Part::Consumer(consumer) => Some(consumer),
+            _ => None,
+        }
+    }
+
+    pub(super) const fn request(&self) -> Option<&AttachRequest> {
+        match &self.part {
+            Part::Attaching(request) => Some(request),
             _ => None,
         }
     }
@@ -203,7 +207,13 @@ impl Bridge {
             }));
         }
         let queue_manager = address.queue_manager.as_deref().unwrap_or_default();
-        let name = object_name(names::queue(&address.name).as_str(), queue_manager);
+        let mut queue = names::queue(&address.name);
+        if queue.stem().is_some()
+            && let Some(target) = caller.definitions().target_at_address(&address.name)
+        {
+            queue = target;
+        }
+        let name = object_name(queue.as_str(), queue_manager);
         name.map(Object::Named).map_err(|why| refused(caller, why))
     }
 
@@ -260,6 +270,7 @@ impl Bridge {
             }
             _ => Vec::new(),
         };
+        let buffer = self.new_jms_buffer(id);
         let Some(link) = self.links.get_mut(&id) else {
             return handles
                 .into_iter()
@@ -297,14 +308,14 @@ impl Bridge {
         }
         link.part = match (request.role, handles.first().copied()) {
             (Role::Producer, _) => Part::Producer(destination),
-            (_, Some(handle)) => Part::Consumer(Consumer::start(
+            (_, Some(handle)) => Part::Consumer(Box::new(Consumer::start(
                 &request,
                 handle,
                 presenter,
-                self.is_qpid_jms,
+                buffer,
                 peer.caller,
                 &mut self.calls,
-            )),
+            ))),
             (_, None) => Part::Lookup,
         };
         link.handles = handles;

@@ -8,8 +8,8 @@ use ferrymq_amqp::{Payload, Terminus};
 use ferrymq_conversion::Representation;
 use ferrymq_engine::Got;
 use ferrymq_selector::Selector;
-use ferrymq_types::MessageDescriptor;
-use ferrymq_types::amqp::{Id, JmsView, TOPIC_PROPERTY};
+use ferrymq_types::amqp::{Id, JmsView, TOPIC_PROPERTY, without_header};
+use ferrymq_types::{DeadLetterHeader, MessageDescriptor, TemporaryName};
 
 use crate::amqp::request_ids::RequestIds;
 use crate::application::{Answer, Caller};
@@ -56,21 +56,18 @@ impl Presenter {
     pub(super) fn payload(&self, got: &mut Got, caller: &Caller) -> Payload {
         let descriptor = &got.message.descriptor;
         let backouts = descriptor.backouts(got.backout_count);
-        if descriptor.format == MessageDescriptor::FORMAT_STRING
-            && descriptor.coded_character_set_id != MessageDescriptor::CCSID_UTF8
-            && !JmsView::new(descriptor).is_bytes_message()
-        {
-            let reading = Reading {
-                target: Some(Representation::of(&MessageDescriptor::default())),
-                ..Reading::default()
-            };
-            reading.apply(got);
+        if is_other_text(&without_header(descriptor, got.message.front())) {
+            convert_text(got);
         }
         let descriptor = &got.message.descriptor;
         let request_id = self.request_id(descriptor, caller);
         let mut delivery =
             Delivery::new(caller.queue_manager_name().as_str(), backouts, caller.now());
         delivery.is_jms = self.is_jms;
+        // The reply may be sent through another member, and only the name of a JMS queue tells where it is.
+        delivery.qualifies_reply_to = TemporaryName::of(&descriptor.reply_to_queue)
+            .is_some_and(|it| !it.is_jms())
+            && caller.definitions().attributes.uniform_cluster().is_some();
         delivery.correlation_id = request_id.as_deref();
         delivery.topic = self.topic_root.as_deref().and_then(|root| {
             JmsView::new(descriptor)
@@ -88,5 +85,41 @@ impl Presenter {
         let native = JmsView::new(reply).native_correlation_id()?;
         let selected = self.selected_ids.get(native).cloned();
         selected.or_else(|| self.request_ids.find(caller.user(), native))
+    }
+}
+
+/// Whether it is text in a character set other than UTF-8.
+fn is_other_text(descriptor: &MessageDescriptor) -> bool {
+    descriptor.format == MessageDescriptor::FORMAT_STRING
+        && descriptor.coded_character_set_id != MessageDescriptor::CCSID_UTF8
+        && !JmsView::new(descriptor).is_bytes_message()
+}
+
+/// Converts text to UTF-8. An MQDLH stays in front of it, because it may hold the only facts of the dead letter.
+fn convert_text(got: &mut Got) {
+    let header = DeadLetterHeader::of(&got.message.descriptor, got.message.front());
+    if let Some(header) = &header {
+        let message = Arc::make_mut(&mut got.message);
+        header.restore(&mut message.descriptor);
+        message.body = message.data().slice(DeadLetterHeader::LENGTH..);
+        message.header.clear();
+    }
+    let reading = Reading {
+        target: Some(Representation::of(&MessageDescriptor::default())),
+        ..Reading::default()
+    };
+    reading.apply(got);
+    if let Some(header) = header {
+        let message = Arc::make_mut(&mut got.message);
+        let time = header.time().unwrap_or(message.descriptor.put_time);
+        message.header = DeadLetterHeader::wrap(
+            &mut message.descriptor,
+            &message.header,
+            header.reason,
+            &header.destination_queue,
+            &header.destination_queue_manager,
+            &header.put_application_name,
+            time,
+        );
     }
 }

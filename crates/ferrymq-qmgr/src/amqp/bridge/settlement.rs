@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use ferrymq_amqp::{Command, LinkId, Outcome, Receipt, TransactionId};
 use ferrymq_engine::{BackOutCause, Got, Settlement};
-use ferrymq_types::{ReasonCode, Sequence, Timestamp, UnitOfWorkId};
+use ferrymq_types::{Priority, ReasonCode, Sequence, Timestamp, UnitOfWorkId};
 
 use super::{Bridge, Peer};
 use crate::amqp::tell;
 use crate::application::{Call, SettleCall};
 
-/// Released messages that a link remembers, and rejected ones.
+/// Released messages that a link remembers.
 const REMEMBERED_MAX: usize = 10_000;
 
 /// How much earlier than the queue manager a client may take a message for expired.
@@ -26,6 +26,8 @@ pub(super) enum Decision {
         perhaps_shown: bool,
     },
     Fail,
+    /// A listener threw on this very message. In one call with others, it would not be blamed for its last attempt.
+    FailAlone,
     /// It is dead-lettered with this cause.
     Reject(String),
 }
@@ -46,7 +48,7 @@ impl Decision {
             }
             Self::Consume => (Settlement::Commit(None), None),
             Self::Join(id) => (Settlement::Join(id), None),
-            Self::Fail => (Settlement::BackOut(None), None),
+            Self::Fail | Self::FailAlone => (Settlement::BackOut(None), None),
             Self::Reject(text) => {
                 let cause = BackOutCause {
                     text,
@@ -88,12 +90,11 @@ impl Joining {
 #[derive(Debug)]
 pub(super) struct Unsettled {
     last_tag: u64,
-    /// Each message with its expiry and its backout count.
-    by_tag: BTreeMap<u64, (Sequence, Option<Timestamp>, u32)>,
+    /// Each message with its expiry and its priority.
+    by_tag: BTreeMap<u64, (Sequence, Option<Timestamp>, Priority)>,
     released: BTreeSet<Sequence>,
-    /// With their backout counts before that.
-    rejected: BTreeMap<Sequence, u32>,
-    withheld: usize,
+    /// The client has twice taken these for expired, and the queue has not. They return after a pause, or they would spin.
+    deferred: Vec<Sequence>,
     is_qpid_jms: bool,
     is_transacted: bool,
 }
@@ -104,15 +105,31 @@ impl Unsettled {
             last_tag: 0,
             by_tag: BTreeMap::new(),
             released: BTreeSet::new(),
-            rejected: BTreeMap::new(),
-            withheld: 0,
+            deferred: Vec::new(),
             is_qpid_jms,
             is_transacted,
         }
     }
 
     pub(super) fn count(&self) -> u32 {
-        u32::try_from(self.by_tag.len() + self.withheld).unwrap_or(u32::MAX)
+        u32::try_from(self.by_tag.len() + self.deferred.len()).unwrap_or(u32::MAX)
+    }
+
+    pub(super) const fn is_transacted(&self) -> bool {
+        self.is_transacted
+    }
+
+    pub(super) const fn set_transacted(&mut self) {
+        self.is_transacted = true;
+    }
+
+    pub(super) fn has_any_before(&self, tag: u64) -> bool {
+        self.by_tag.range(..tag).next().is_some()
+    }
+
+    pub(super) fn take_before(&mut self, tag: u64) -> Vec<Sequence> {
+        let taken = self.by_tag.extract_if(..tag, |_, _| true);
+        taken.map(|(_, (sequence, ..))| sequence).collect()
     }
 
     pub(super) const fn next_tag(&mut self) -> u64 {
@@ -120,19 +137,19 @@ impl Unsettled {
         self.last_tag
     }
 
-    pub(super) fn insert(&mut self, tag: u64, got: &Got) {
-        let expires_at = got.message.descriptor.expires_at;
-        self.by_tag
-            .insert(tag, (got.sequence, expires_at, got.backout_count));
+    pub(super) fn insert(&mut self, tag: u64, got: &Got, expires_at: Option<Timestamp>) {
+        self.by_tag.insert(
+            tag,
+            (got.sequence, expires_at, got.message.descriptor.priority),
+        );
     }
 
-    /// A message that this link rejected comes back if its queue is the last, such as `DEADQ`. Then it stays locked and unsent until
-    /// the link ends. One that an operator has retried has a lower count, and is sent.
-    pub(super) fn withholds(&mut self, got: &Got) -> bool {
-        let before = self.rejected.remove(&got.sequence);
-        let is_back = before.is_some_and(|count| got.backout_count > count);
-        self.withheld += usize::from(is_back);
-        is_back
+    pub(super) const fn has_deferred(&self) -> bool {
+        !self.deferred.is_empty()
+    }
+
+    pub(super) fn take_deferred(&mut self) -> Vec<Sequence> {
+        std::mem::take(&mut self.deferred)
     }
 
     fn decide(
@@ -140,52 +157,62 @@ impl Unsettled {
         tag: u64,
         outcome: &Outcome,
         now: Timestamp,
+        has_credit: bool,
     ) -> Option<(Sequence, Decision)> {
-        let (sequence, expires_at, backouts) = self.by_tag.remove(&tag)?;
+        let (sequence, expires_at, priority) = self.by_tag.remove(&tag)?;
         let has_expired = expires_at.is_some_and(|at| at <= now.saturating_add(EXPIRY_MARGIN));
         let decision = match outcome {
             Outcome::Accepted => Decision::Consume,
             Outcome::Rejected(Some(error)) => Decision::Reject(error.to_string()),
             Outcome::Rejected(None) => Decision::Reject("rejected by the AMQP consumer".to_owned()),
             // Qpid JMS says this of a message that expired in its buffer.
-            Outcome::Modified { undeliverable_here: true, .. } if has_expired => Decision::UNSEEN,
+            Outcome::Modified { undeliverable_here: true, .. } if has_expired => return self.expire(sequence),
             Outcome::Modified { undeliverable_here: true, .. } => Decision::Reject(
                 "the AMQP client declared it undeliverable: it could not decode it, or reached its own redelivery limit".to_owned(),
             ),
             Outcome::Modified { failed: true, .. } => Decision::Fail,
-            _ => return Some((sequence, self.release(tag, sequence))),
+            // Qpid JMS releases its buffer after a rollback, and when a consumer closes with a message in use.
+            _ if self.is_transacted => Decision::UNSEEN,
+            _ if self.is_qpid_jms && !has_credit && self.is_behind_another(tag, priority) => Decision::UNSEEN,
+            _ if self.is_qpid_jms => Decision::FailAlone,
+            _ => return Some((sequence, self.release(sequence))),
         };
         self.released.remove(&sequence);
-        if matches!(decision, Decision::Reject(_)) {
-            if self.rejected.len() >= REMEMBERED_MAX {
-                self.rejected.pop_first();
-            }
-            self.rejected.insert(sequence, backouts);
-        }
         Some((sequence, decision))
     }
 
     /// A repeated release is a failure: otherwise a poison message would return for ever, and without a delay.
-    fn release(&mut self, tag: u64, sequence: Sequence) -> Decision {
-        // Qpid JMS releases its buffer after a rollback and behind a message in use. It releases the oldest one if a listener throws.
-        let is_behind_another = self
-            .by_tag
-            .keys()
-            .next()
-            .is_some_and(|oldest| *oldest < tag);
-        if self.is_transacted || (self.is_qpid_jms && is_behind_another) {
-            return Decision::UNSEEN;
-        }
-        if self.released.len() >= REMEMBERED_MAX {
-            self.released.pop_first();
-        }
-        if self.released.insert(sequence) {
-            Decision::Return {
-                perhaps_shown: self.is_qpid_jms,
-            }
+    fn release(&mut self, sequence: Sequence) -> Decision {
+        if self.note_return(sequence) {
+            Decision::UNSEEN
         } else {
             Decision::Fail
         }
+    }
+
+    fn expire(&mut self, sequence: Sequence) -> Option<(Sequence, Decision)> {
+        if self.note_return(sequence) {
+            return Some((sequence, Decision::UNSEEN));
+        }
+        self.deferred.push(sequence);
+        None
+    }
+
+    /// Returns whether the message comes back from this link for the first time.
+    fn note_return(&mut self, sequence: Sequence) -> bool {
+        if self.released.len() >= REMEMBERED_MAX {
+            self.released.pop_first();
+        }
+        self.released.insert(sequence)
+    }
+
+    /// Whether the application may get another delivery first. A client can order its buffer by priority.
+    fn is_behind_another(&self, tag: u64, priority: Priority) -> bool {
+        self.has_any_before(tag)
+            || self
+                .by_tag
+                .values()
+                .any(|(.., other)| other.get() > priority.get())
     }
 }
 
@@ -222,8 +249,19 @@ impl Bridge {
         transaction: Option<TransactionId>,
         receipt: Option<Receipt>,
     ) {
-        if let Some(transaction) = transaction.filter(|_| !self.links.contains_key(&link)) {
-            // We ended the link while this event waited. The message has returned, so the transaction must not commit.
+        let now = peer.caller.now();
+        let (mut decided, mut is_probe, mut is_browser) = (None, false, false);
+        if let Some(consumer) = self.consumer(link) {
+            is_probe = consumer.buffer().probe() == Some(tag);
+            is_browser = consumer.is_browser();
+            let has_credit = consumer.has_credit();
+            if let Some(decision) = consumer.unsettled().decide(tag, &outcome, now, has_credit) {
+                consumer.note_outcome(tag, transaction.is_some());
+                decided = Some((consumer.call(), decision));
+            }
+        }
+        if let Some(transaction) = transaction.filter(|_| decided.is_none() && !is_browser) {
+            // It is a probe, or its message has returned to the queue. The transaction must not commit.
             let adds_to = match self.unit(peer.caller, transaction) {
                 Ok(id) => Some(id),
                 Err(error) => return tell(peer.connection, Command::Close(Some(error))),
@@ -231,13 +269,9 @@ impl Bridge {
             let why = ReasonCode::HOBJ_ERROR.into();
             self.calls.tell(Call::Invalid { why, adds_to });
         }
-        let now = peer.caller.now();
-        let decided = self.consumer(link).and_then(|consumer| {
-            Some((
-                consumer.call(),
-                consumer.unsettled().decide(tag, &outcome, now)?,
-            ))
-        });
+        if is_probe {
+            self.probe_settled(peer, (link, tag), &outcome);
+        }
         let Some((consumer, (sequence, mut decision))) = decided else {
             // A browser's outcome changes nothing.
             return receipt

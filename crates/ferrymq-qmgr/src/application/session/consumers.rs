@@ -138,8 +138,14 @@ impl Session {
         calls.under_way = calls.under_way.saturating_add(1);
         if let Some(id) = unit {
             let begin = if call.is_jms {
-                let is_transacted = call.tells_shown;
-                Request::Client(ClientRequest::BeginJmsPrefetch { id, is_transacted })
+                let earlier = call
+                    .shares_keys_with
+                    .and_then(|it| calls.consumers.get(&it));
+                Request::Client(ClientRequest::BeginJmsPrefetch {
+                    id,
+                    is_transacted: call.tells_shown,
+                    shares_keys_with: earlier.and_then(|it| it.unit),
+                })
             } else if fetches {
                 Request::Client(ClientRequest::BeginPrefetch { id })
             } else {

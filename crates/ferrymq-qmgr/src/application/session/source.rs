@@ -140,6 +140,11 @@ impl Session {
             {
                 return (Some(Answer::Paused(why.reason)), false);
             }
+            (Kind::Consume(_), Ok(Reply::Client(ClientReply::AwaitsSettlement)))
+                if self.fetched_nothing(call_id) =>
+            {
+                return (Some(Answer::AwaitsSettlement), false);
+            }
             (Kind::Consume(_), _) if !self.consumer_ended(call_id) => return (None, false),
             (Kind::Consume(_), reply) => Answer::Failed(caller.no_message(reply)),
             (Kind::Get(reading) | Kind::Browse(reading), reply) => {

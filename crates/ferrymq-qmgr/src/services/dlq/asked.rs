@@ -6,7 +6,7 @@ use bytes::Bytes;
 use ferrymq_engine::{
     Edited, Failure, Move, MoveExpiry, MoveFilter, MoveTo, Operation, REMOVED_QUEUE,
 };
-use ferrymq_proto::{admin_v1 as pb, properties_from_wire};
+use ferrymq_proto::{admin_v1 as pb, convert, properties_from_wire};
 use ferrymq_types::{
     CAUSE_LENGTH_MAX, CorrelationId, MessageId, ObjectId, Properties, QueueManagerName, QueueName,
     ReasonCode, Sequence, Timestamp,
@@ -87,7 +87,8 @@ pub(super) fn operation_id() -> Result<u64, Failure> {
 }
 
 /// The move of one message as it was changed.
-pub(super) fn edit(request: pb::EditMessageRequest, who: String) -> Result<Move, Failure> {
+pub(super) fn edit(mut request: pb::EditMessageRequest, who: String) -> Result<Move, Failure> {
+    convert::remove_facts(&mut request.properties);
     let to = match request.target.as_str() {
         "" => None,
         name => Some(queue(name)?),

@@ -5,9 +5,7 @@ use std::sync::Arc;
 use ferrymq_engine::{DeadLetterReply, DeadLetterRequest, DumpItem, Failure, Ruling};
 use ferrymq_proto::storage::StoredRow as _;
 use ferrymq_proto::{admin_v1 as pb, convert, v1};
-use ferrymq_types::{
-    BodyId, DeadLetterHeader, Message, MessageDescriptor, MessageRow, ReasonCode, Timestamp,
-};
+use ferrymq_types::{BodyId, Message, MessageDescriptor, MessageRow, ReasonCode, Timestamp};
 use prost::Message as _;
 
 use super::{ask, asked, operation_text};
@@ -71,7 +69,10 @@ pub(super) async fn load_first(
 /// A message that [`load`] returned for `item`, as callers see it.
 pub(crate) fn to_wire(connection: &Connection, message: &Message, item: &DumpItem) -> v1::Message {
     let now = connection.queue_manager().clock().now();
-    let descriptor = convert::descriptor_to_wire(&message.descriptor, item.backout_count, now);
+    let mut descriptor = convert::descriptor_to_wire(&message.descriptor, item.backout_count, now);
+    if let Some(dead) = message.dead_letter() {
+        convert::add_facts(&dead, &mut descriptor.properties);
+    }
     v1::Message {
         descriptor: Some(descriptor),
         data: message.data(),
@@ -102,7 +103,8 @@ pub(super) async fn describe(
         .and_then(|record| record.intervention.as_deref());
     let schedule = state.schedule(descriptor);
     let mut wire = to_wire(connection, &message, &item);
-    if let (Some(shown), Some(died)) = (&mut wire.descriptor, death_time(descriptor, &wire.data)) {
+    let died = message.dead_letter().and_then(|dead| dead.time());
+    if let (Some(shown), Some(died)) = (&mut wire.descriptor, died) {
         shown.expiry = expiry_after_retry(descriptor, died);
     }
     Ok(Some(pb::ReadMessageResponse {
@@ -126,18 +128,6 @@ pub(super) async fn describe(
         }
         .into(),
     }))
-}
-
-/// When a dead letter failed; `None` for any other message.
-fn death_time(descriptor: &MessageDescriptor, data: &[u8]) -> Option<Timestamp> {
-    let recorded = descriptor.failure.as_ref().and_then(|r| r.current.as_ref());
-    match recorded {
-        Some(death) => Some(death.time),
-        None if descriptor.format == MessageDescriptor::FORMAT_DEAD_LETTER_HEADER => {
-            DeadLetterHeader::read(data).ok()?.time()
-        }
-        None => None,
-    }
 }
 
 /// A dead letter does not expire. A retry gives it the tenths of a second that it had left when it failed, if it had any.

@@ -102,6 +102,7 @@ fn translate(call: session_call::Call, receive: ReceiveLimit) -> Result<Call, Fa
             settles: call.mode() == v1::ConsumeMode::Settle,
             tells_shown: call.tells_shown,
             is_jms: false,
+            shares_keys_with: None,
             credit: call.credit,
             get: get(
                 call.get.unwrap_or_default(),

@@ -1,7 +1,7 @@
 //! Answers of the application API as responses.
 
 use bytes::Bytes;
-use ferrymq_engine::{BackoutAction, BackoutResult, Got, PutDone};
+use ferrymq_engine::{BackoutAction, BackoutResult, Got, Presentation, PutDone};
 use ferrymq_proto::status::CallError;
 use ferrymq_proto::{convert, v1};
 use ferrymq_types::{Timestamp, UnitOfWorkOutcome};
@@ -28,7 +28,13 @@ pub(super) fn put(done: PutDone) -> v1::PutResponse {
 }
 
 pub(super) fn message(got: &Got, now: Timestamp) -> v1::Message {
-    let descriptor = convert::descriptor_to_wire(&got.message.descriptor, got.backout_count, now);
+    let mut descriptor =
+        convert::descriptor_to_wire(&got.message.descriptor, got.backout_count, now);
+    if let Some(dead) = got.message.dead_letter()
+        && got.presentation == Presentation::Beside
+    {
+        convert::add_facts(&dead, &mut descriptor.properties);
+    }
     v1::Message {
         descriptor: Some(descriptor),
         data: got.message.data(),

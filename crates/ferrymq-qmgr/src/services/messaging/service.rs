@@ -104,6 +104,7 @@ impl MessagingService {
             strict_commit: strict_commit.map_err(refusal)? == Some(true),
             peer: request.extensions().get().cloned(),
             parks_puts: false,
+            browsers_max: 0,
         };
         let named = first.as_ref().map_or("", validation::first_queue_manager);
         let (caller, receive) = self.connect(request, named).await?;

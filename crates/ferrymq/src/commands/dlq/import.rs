@@ -33,8 +33,8 @@ struct Line {
     record: Option<String>,
 }
 
-/// Message id and hash of the data: message ids alone need not be unique.
-type Identity = (MessageId, u128);
+/// Message id, hash of the data, and origin queue: ids need not be unique, and the copies of a publication may share one.
+type Identity = (MessageId, u128, Option<QueueName>);
 
 type Messages = VecDeque<(Identity, ExportedMessage)>;
 
@@ -132,7 +132,12 @@ fn parse(line: &str) -> Result<(QueueName, Identity, ExportedMessage), String> {
         );
     }
     let queue = QueueName::new(&line.queue).map_err(|error| format!("`queue`: {error}"))?;
-    let identity = (row.descriptor.message_id, xxh3_128(&data));
+    let death = row.descriptor.failure.and_then(|record| record.current);
+    let identity = (
+        row.descriptor.message_id,
+        xxh3_128(&data),
+        death.map(|it| it.queue),
+    );
     Ok((
         queue,
         identity,
@@ -166,9 +171,12 @@ async fn skip_present(
             Ok(None) | Err(_) => break,
         };
         if let Some(message) = answer.found.and_then(|found| found.message) {
-            let id = MessageId::from_slice(&message.descriptor.unwrap_or_default().message_id);
+            let descriptor = message.descriptor.unwrap_or_default();
+            let id = MessageId::from_slice(&descriptor.message_id);
+            let death = descriptor.failure.and_then(|record| record.current);
+            let origin = death.and_then(|it| QueueName::new(&it.queue).ok());
             *present
-                .entry((id.unwrap_or_default(), xxh3_128(&message.data)))
+                .entry((id.unwrap_or_default(), xxh3_128(&message.data), origin))
                 .or_default() += 1;
         }
     }

@@ -13,7 +13,7 @@ use crate::cli::MessageFilter;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry, now};
 use crate::message::{Decoding, MessageDocument, Place};
-use crate::output::plural;
+use crate::output::{Output, plural};
 use crate::progress::Progress;
 
 const HEADING: &[&str] = &[
@@ -25,6 +25,7 @@ const HEADING: &[&str] = &[
     "STATE",
     "FAILURES",
     "DUE",
+    "JMS MESSAGE ID",
 ];
 
 /// Rows that are written out at once: columns fit these rows.
@@ -73,6 +74,15 @@ impl<'a> Document<'a> {
         }
     }
 
+    fn origin(&self) -> Option<String> {
+        let dead = self.message.dead_letter.as_ref()?;
+        Some(origin(
+            (&dead.origin_queue, &dead.origin_qmgr),
+            dead.origin_topic.as_deref(),
+            dead.origin_subscription.as_deref(),
+        ))
+    }
+
     fn cause(&self) -> Option<&str> {
         let dead = self.message.dead_letter.as_ref();
         dead.and_then(|dead| dead.cause.as_deref())
@@ -84,12 +94,13 @@ impl<'a> Document<'a> {
         let cells = [
             Some(self.message.message_id.clone()),
             dead.and_then(|d| d.time.clone()),
-            dead.map(|d| origin(&d.origin_queue, &d.origin_qmgr)),
+            self.origin(),
             dead.map(|d| reason(d.mqrc)),
             self.cause().map(str::to_owned),
             Some(self.state.to_owned()),
             Some(self.descriptor.backout_count.to_string()),
             self.due.clone(),
+            self.message.jms_message_id.clone(),
         ];
         cells
             .map(|cell| cell.unwrap_or_else(|| "-".to_owned()))
@@ -104,13 +115,15 @@ impl<'a> Document<'a> {
         let removed = record.and_then(|record| record.removed.as_ref());
         let facts = [
             ("State", Some(format!("{}, on {queue}", self.state))),
+            ("JMS message id", self.message.jms_message_id.clone()),
             ("Next delivery", self.due.clone()),
-            (
-                "Origin",
-                dead.map(|d| origin(&d.origin_queue, &d.origin_qmgr)),
-            ),
+            ("Origin", self.origin()),
             ("Reason", dead.map(|d| ReasonCode::new(d.mqrc).to_string())),
             ("Cause", self.cause().map(str::to_owned)),
+            (
+                "Original expiry",
+                dead.and_then(|d| d.original_expiry.clone()),
+            ),
             ("Dead-lettered at", dead.and_then(|d| d.time.clone())),
             ("Dead-lettered by", death.map(|death| death.by.clone())),
             (
@@ -160,6 +173,14 @@ impl<'a> Document<'a> {
     }
 }
 
+/// Leaves out the last column if no message has a JMS id.
+fn write_table(output: &mut Output, mut rows: Vec<Vec<String>>) -> Result<(), Failure> {
+    let has_ids = rows.iter().filter_map(|row| row.last()).any(|id| id != "-");
+    let columns = HEADING.len() - usize::from(!has_ids);
+    rows.iter_mut().for_each(|row| row.truncate(columns));
+    output.table(&HEADING[..columns], &rows)
+}
+
 /// Writes the messages that match a filter: as rows, as documents, or as an export.
 pub(super) async fn browse(
     invocation: &mut Invocation,
@@ -202,13 +223,13 @@ pub(super) async fn browse(
             rows.push(document.row());
         }
         if rows.len() == ROWS {
-            output.table(HEADING, &std::mem::take(&mut rows))?;
+            write_table(output, std::mem::take(&mut rows))?;
         }
         written = written.saturating_add(1);
         invocation.done = Some(format!("{} written", plural(written, "message")));
     }
     if !rows.is_empty() {
-        invocation.output.table(HEADING, &rows)?;
+        write_table(&mut invocation.output, rows)?;
     }
     drop(progress);
     invocation.output.remark(&format!(

@@ -16,6 +16,7 @@ use ferrymq_client::admin_wire::{
 };
 use ferrymq_conversion::text_file::{self, Syntax};
 use ferrymq_deadletter::Alert;
+use ferrymq_message::origin_text;
 use ferrymq_types::{QueueName, ReasonCode, Timestamp};
 use serde::Serialize;
 
@@ -240,6 +241,8 @@ struct GroupDocument<'a> {
     queue: &'a str,
     origin_queue: &'a str,
     origin_qmgr: &'a str,
+    origin_topic: Option<&'a str>,
+    origin_subscription: Option<&'a str>,
     reason: Option<&'static str>,
     mqrc: u32,
     /// The cause of one of the messages.
@@ -336,14 +339,18 @@ async fn groups(
 ) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::Yes).await?;
     mention_other_members(invocation, &connected).await;
-    let mut groups = all_groups(&connected).await?;
-    groups.retain(|g| QueueName::new(&g.queue).is_ok_and(|queue| is_wanted(&queue)));
+    let (dlq, queue_manager) = (connected.client.dlq(), connected.queue_manager());
+    let mut groups = dlq.groups_with_subscriptions(&queue_manager).await?;
+    groups.retain(|g| QueueName::new(&g.group.queue).is_ok_and(|queue| is_wanted(&queue)));
     let documents: Vec<GroupDocument<'_>> = groups
         .iter()
-        .map(|g| GroupDocument {
+        .map(|found| (&found.group, found))
+        .map(|(g, found)| GroupDocument {
             queue: &g.queue,
             origin_queue: &g.origin_queue,
             origin_qmgr: &g.origin_queue_manager,
+            origin_topic: found.topic.as_deref(),
+            origin_subscription: found.subscription.as_deref(),
             reason: ReasonCode::new(g.reason).name(),
             mqrc: g.reason,
             cause: &g.cause,
@@ -367,14 +374,18 @@ async fn groups(
             on_queue_manager(&connected)
         )));
     }
-    let ages = groups.iter().map(|g| age(g.oldest_ms));
+    let ages = groups.iter().map(|g| age(g.group.oldest_ms));
     let rows: Vec<Vec<String>> = documents
         .iter()
         .zip(ages)
         .map(|(g, age)| {
             vec![
                 g.queue.to_owned(),
-                origin(g.origin_queue, g.origin_qmgr),
+                origin(
+                    (g.origin_queue, g.origin_qmgr),
+                    g.origin_topic,
+                    g.origin_subscription,
+                ),
                 g.count.to_string(),
                 age,
                 reason(g.mqrc),
@@ -398,11 +409,15 @@ async fn groups(
     output.table(&heading, &rows)
 }
 
-fn origin(queue: &str, queue_manager: &str) -> String {
+fn origin(
+    (queue, queue_manager): (&str, &str),
+    topic: Option<&str>,
+    subscription: Option<&str>,
+) -> String {
     if queue.is_empty() && queue_manager.is_empty() {
         "-".to_owned()
     } else {
-        format!("{queue}@{queue_manager}")
+        origin_text(&format!("{queue}@{queue_manager}"), topic, subscription)
     }
 }
 

@@ -19,7 +19,7 @@ use crate::failure::Failure;
 use crate::input;
 use crate::invocation::{Connected, Invocation, Retry, now};
 use crate::output::plural;
-use crate::parse;
+use crate::parse::{self, Origin};
 use crate::progress::Progress;
 
 /// A retry of more messages than this, without `--rate`, draws a warning.
@@ -49,10 +49,18 @@ impl MessageFilter {
         });
         let cause = self.cause.as_deref();
         let hash = cause.and_then(parse::unambiguous_cause_hash);
+        let (origin_queue, selector) = match (&self.origin, self.selector.clone()) {
+            (None, selector) => (None, selector),
+            (Some(Origin::Queue(queue)), selector) => (Some(queue.to_string()), selector),
+            (Some(Origin::Subscriber(own)), None) => (None, Some(own.clone())),
+            (Some(Origin::Subscriber(own)), Some(given)) => {
+                (None, Some(format!("({given}) AND {own}")))
+            }
+        };
         Ok(MoveFilter {
             message_id: self.id.clone(),
             correlation_id: self.correl.clone(),
-            origin_queue: self.origin.as_ref().map(ToString::to_string),
+            origin_queue,
             reason: self.reason.map(ReasonCode::get),
             // An older node ignores the text; with its hash it selects too few messages rather than all.
             cause_hash: hash.or(cause.map(cause_hash)),
@@ -60,7 +68,7 @@ impl MessageFilter {
             operation: self.operation.clone(),
             since_ms: since_ms?,
             until_ms: until_ms?,
-            selector: self.selector.clone(),
+            selector,
             contains: self.contains.clone().map(Bytes::from),
             ..MoveFilter::default()
         })
@@ -271,6 +279,9 @@ pub(super) fn explain_refusal(reason: u32, target: &str) -> String {
         ),
         (ReasonCode::ALIAS_BASE_Q_TYPE_ERROR, _) => format!(
             "{target} leads to a topic, an alias or a model, not to a queue; name a queue with `ferrymq dlq move`"
+        ),
+        (ReasonCode::NO_SUBSCRIPTION, _) => format!(
+            "{target}: the subscription has ended; retry once one with that name, topic and user exists, or name a queue: `ferrymq dlq move QUEUE TARGET --id ID`"
         ),
         (ReasonCode::NO_SUBS_MATCHED, _) => format!(
             "no subscription matches the publication for {target}; retry when one does, or purge it"

@@ -1,0 +1,99 @@
+//! The policies of managed subscriptions, whose generated queue names mean nothing to an operator.
+
+use ferrymq_types::{QueueName, Subscriber};
+
+use super::targets::TargetName;
+use crate::{Queue, QueueManager, Redelivery, Usage};
+
+/// Precedes a topic in the name that patterns match.
+pub(super) const TOPICS: &str = "SYSTEM.TOPIC.";
+
+/// The starts of labels under `SUBDLQ(SUB)`.
+pub(super) const DURABLE: &str = "SUB.";
+pub(super) const NON_DURABLE: &str = "TOPIC.";
+
+fn dotted(topic: &str) -> String {
+    topic.trim_start_matches('/').replace('/', ".")
+}
+
+fn own_label(subscriber: &Subscriber, topic: &str) -> String {
+    if subscriber.durable {
+        [DURABLE, &subscriber.name].concat()
+    } else {
+        [NON_DURABLE, &dotted(topic)].concat()
+    }
+}
+
+impl QueueManager {
+    /// The name that stands for a subscription in the names of its dead-letter, expiry and poison queues.
+    #[must_use]
+    pub fn subscription_label(&self, subscriber: &Subscriber) -> QueueName {
+        // A consumer's address cannot have wildcards.
+        let topic = subscriber.topic.replace(['#', '+', '*', '?'], "_");
+        let label = if self.attributes.names_dead_letters_by_topic() {
+            topic
+        } else {
+            own_label(subscriber, &topic)
+        };
+        let name = QueueName::from_address(&label);
+        if name.is_poison_queue() {
+            return QueueName::from_address(&label.replace(';', " "));
+        }
+        name
+    }
+
+    /// As [`Self::redelivery_for`], for the managed `queue` of a subscription, which may have ended.
+    #[must_use]
+    pub fn redelivery_for_subscription(
+        &self,
+        queue: &QueueName,
+        usage: Usage,
+        subscriber: &Subscriber,
+    ) -> Option<Redelivery> {
+        let is_named = self.redelivery.keys().any(|pattern| {
+            pattern.as_str().starts_with("SYSTEM.MANAGED.") && pattern.matches(queue.as_str())
+        });
+        let matched = if is_named {
+            queue.to_string()
+        } else {
+            [TOPICS, &dotted(&subscriber.topic)].concat()
+        };
+        let mut policy = self.redelivery_for(&matched, usage)?;
+        let dead = policy.dead_letter_queue.iter_mut();
+        for name in dead.chain([&mut policy.expiry_queue]) {
+            let affixes = name.split_once(&matched);
+            if let Some(own) = affixes.and_then(|it| self.individual_queue(it, subscriber)) {
+                *name = own.to_string();
+            }
+        }
+        Some(policy)
+    }
+
+    /// The queue of release 0.2.0 that a subscription uses in place of `name`.
+    #[must_use]
+    pub fn hashed_target(&self, name: &QueueName, subscriber: &Subscriber) -> Option<QueueName> {
+        let label = self.subscription_label(subscriber);
+        let affixes = name.as_str().split_once(label.as_str())?;
+        self.individual_queue(affixes, subscriber)
+            .filter(|used| used != name)
+    }
+
+    /// A queue that release 0.2.0 created stays in use, unless one with the current name exists.
+    fn individual_queue(
+        &self,
+        (prefix, suffix): (&str, &str),
+        subscriber: &Subscriber,
+    ) -> Option<QueueName> {
+        let parts = TargetName {
+            prefix,
+            source: &own_label(subscriber, &subscriber.topic),
+            suffix,
+        };
+        let current = parts.with_source(&self.subscription_label(subscriber))?;
+        if self.attributes.names_dead_letters_by_topic() || self.queues.contains_key(&current) {
+            return Some(current);
+        }
+        let exists = |name: &QueueName| matches!(self.queues.get(name), Some(Queue::Local(local)) if local.usage.keeps_failed());
+        Some(parts.hashed().filter(exists).unwrap_or(current))
+    }
+}

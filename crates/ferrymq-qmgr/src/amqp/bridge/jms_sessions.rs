@@ -1,0 +1,134 @@
+//! The consumers of each Qpid JMS session: which of them share their keys, and what its transactions and probes say of their
+//! [buffers](super::jms_buffer).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ferrymq_amqp::{Command, Event, LinkId, Outcome, Role};
+
+use super::jms_buffer::JmsBuffer;
+use super::settlement::Decision;
+use super::{Bridge, Peer};
+use crate::amqp::{tell, try_again};
+
+const BLOCKED: &str = "a rollback after a reconnect dropped a consumer's whole prefetch, so it asks for no more messages; connect again";
+
+#[derive(Debug, Default)]
+pub(super) struct JmsSessions {
+    /// By session, oldest first. Those that have ended stay until the next one attaches.
+    consumers: BTreeMap<u16, Vec<LinkId>>,
+    /// The client has granted credit or sent a message. It restores all its links before it does that.
+    is_in_use: bool,
+    /// The client does not check expiry, and has given a probe to the application.
+    shows_probes: bool,
+}
+
+impl JmsSessions {
+    pub(super) const fn hides_probes(&self) -> bool {
+        !self.shows_probes
+    }
+}
+
+impl Bridge {
+    /// The buffer of a link that is about to be attached, if that is a consumer or browser of Qpid JMS.
+    pub(super) fn new_jms_buffer(&mut self, link: LinkId) -> Option<JmsBuffer> {
+        let request = self.links.get(&link)?.request()?;
+        if !self.is_qpid_jms || request.role != Role::Consumer {
+            return None;
+        }
+        if request.is_presettled || request.terminus.is_browser {
+            return Some(JmsBuffer::default());
+        }
+        let is_transacted = request.is_transacted;
+        let consumers = self
+            .jms_sessions
+            .consumers
+            .entry(link.session())
+            .or_default();
+        consumers.retain(|it| self.links.contains_key(it));
+        // Without a transaction, two open consumers could each buffer a message of one key.
+        let mut succeeded = BTreeSet::new();
+        let predecessor = consumers.iter().rev().find_map(|id| {
+            let earlier = self.links.get_mut(id)?.consumer()?;
+            succeeded.extend(earlier.buffer().predecessor().map(|it| it.link));
+            earlier
+                .as_predecessor()
+                .filter(|_| is_transacted || !succeeded.contains(id))
+        });
+        consumers.push(link);
+        Some(JmsBuffer::new(
+            is_transacted && !self.jms_sessions.is_in_use,
+            predecessor,
+        ))
+    }
+
+    pub(super) fn follow_jms_session(&mut self, event: &Event) {
+        let is_declare = match event {
+            Event::Declared { .. } => true,
+            Event::Discharged { commit: true, .. } => false,
+            Event::CreditChanged { .. } | Event::Received { .. } => {
+                self.jms_sessions.is_in_use = true;
+                return;
+            }
+            _ => return,
+        };
+        let consumers = event
+            .session()
+            .and_then(|it| self.jms_sessions.consumers.get(&it));
+        for link in consumers.into_iter().flatten() {
+            let Some(consumer) = self.links.get_mut(link).and_then(|it| it.consumer()) else {
+                continue;
+            };
+            let before = consumer.buffer().unsettled_max();
+            if is_declare {
+                consumer.note_declare();
+            } else {
+                consumer.buffer().note_commit();
+            }
+            if consumer.buffer().unsettled_max() != before {
+                self.due.insert(*link);
+            }
+        }
+    }
+
+    pub(super) fn probe_settled(
+        &mut self,
+        peer: &mut Peer<'_>,
+        (link, tag): (LinkId, u64),
+        outcome: &Outcome,
+    ) {
+        let predecessor = self.consumer(link).and_then(|it| it.buffer().predecessor());
+        let follows_unsettled = predecessor.is_some_and(|it| self.links.contains_key(&it.link));
+        let Some(consumer) = self.links.get_mut(&link).and_then(|it| it.consumer()) else {
+            return;
+        };
+        // With credit left, a release comes from a listener that threw. Otherwise the client releases its whole buffer.
+        let was_shown = *outcome == Outcome::Accepted
+            || (*outcome == Outcome::Released
+                && consumer.has_credit()
+                && !consumer.unsettled().is_transacted());
+        self.jms_sessions.shows_probes |= was_shown;
+        let was_reached = was_shown
+            || matches!(
+                outcome,
+                Outcome::Modified {
+                    undeliverable_here: true,
+                    ..
+                }
+            );
+        let has_passed = was_reached && consumer.unsettled().has_any_before(tag);
+        if !consumer.unsettled().is_transacted() {
+            return consumer.probe_settled(has_passed || (was_reached && follows_unsettled));
+        }
+        if has_passed {
+            for sequence in consumer.unsettled().take_before(tag) {
+                self.calls
+                    .settle((link, consumer.call()), sequence, Decision::UNSEEN, None);
+            }
+            if consumer.buffer().may_be_blocked() && peer.connection.credit(link) == 0 {
+                // Only a client that reconnects by itself gets here.
+                tell(peer.connection, Command::Close(Some(try_again(BLOCKED))));
+            }
+        }
+        consumer.probe_settled(false);
+    }
+}

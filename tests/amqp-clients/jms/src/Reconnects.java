@@ -1,0 +1,154 @@
+import static java.util.concurrent.TimeUnit.MILLISECONDS;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import jakarta.jms.*;
+import java.io.IOException;
+import java.lang.reflect.InvocationHandler;
+import java.lang.reflect.Proxy;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.net.URI;
+import java.util.concurrent.Callable;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.Semaphore;
+import org.apache.qpid.jms.JmsConnection;
+import org.apache.qpid.jms.JmsConnectionFactory;
+import org.apache.qpid.jms.JmsConnectionListener;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Prefetched messages when a connection breaks, and the client restores it. */
+class Reconnects extends Cases {
+    private final Semaphore interruptions = new Semaphore(0);
+    /** Deliveries since the last interruption. */
+    private final Semaphore deliveries = new Semaphore(0);
+    private volatile Socket relayed;
+
+    private static void inBackground(Callable<?> work) {
+        Thread thread = new Thread(new FutureTask<>(work));
+        thread.setDaemon(true);
+        thread.start();
+    }
+
+    private static long copy(Socket from, Socket to) throws IOException {
+        try (from; to) {
+            return from.getInputStream().transferTo(to.getOutputStream());
+        }
+    }
+
+    private static ServerSocket listen() throws IOException {
+        return new ServerSocket(0, 1, InetAddress.getLoopbackAddress());
+    }
+
+    private Connection connectThrough(ServerSocket relay, int prefetch) throws JMSException {
+        URI node = URI.create(System.getenv("AMQP_URL"));
+        inBackground(() -> {
+            while (true) {
+                Socket client = relay.accept();
+                // The messages of the previous connection are back in their places.
+                Node.eventually("0", () -> Node.attribute("DISPLAY QSTATUS(" + name + ") IPPROCS", "IPPROCS"));
+                Socket server = new Socket(node.getHost(), node.getPort());
+                relayed = client;
+                inBackground(() -> copy(client, server));
+                inBackground(() -> copy(server, client));
+            }
+        });
+        String address = relay.getInetAddress().getHostAddress() + ":" + relay.getLocalPort();
+        String options = "failover.amqpOpenServerListAction=IGNORE&jms.connectTimeout=" + Node.PATIENCE + "&jms.prefetchPolicy.all=" + prefetch;
+        return observed(new JmsConnectionFactory("failover:(amqp://" + address + ")?" + options).createConnection());
+    }
+
+    private Connection observed(Connection opened) throws JMSException {
+        InvocationHandler handler = (proxy, method, arguments) -> {
+            if ("onConnectionInterrupted".equals(method.getName())) {
+                deliveries.drainPermits();
+                interruptions.release();
+            } else if ("onInboundMessage".equals(method.getName())) {
+                deliveries.release();
+            }
+            return null;
+        };
+        Class<?>[] listener = {JmsConnectionListener.class};
+        ((JmsConnection) opened).addConnectionListener((JmsConnectionListener) Proxy.newProxyInstance(listener[0].getClassLoader(), listener, handler));
+        opened.start();
+        return opened;
+    }
+
+    private static void await(Semaphore events, int count) throws InterruptedException {
+        assertTrue(events.tryAcquire(count, Node.PATIENCE, MILLISECONDS));
+    }
+
+    /** Breaks the connection, and waits until the next one has prefetched a message. */
+    private void reconnect() throws Exception {
+        relayed.close();
+        await(interruptions, 1);
+        await(deliveries, 1);
+    }
+
+    /** The client drops what it has prefetched since the reconnect. With a prefetch of 1 it then grants no more credit either. */
+    @ParameterizedTest(name = "prefetch {0}")
+    @ValueSource(ints = {1, 2, 1000})
+    void aRollbackAcrossAReconnectStrandsNothing(int prefetch) throws Exception {
+        send(session, queue, "a", "b", "c");
+        try (ServerSocket relay = listen(); Connection broken = connectThrough(relay, prefetch)) {
+            Session worker = broken.createSession(Session.SESSION_TRANSACTED);
+            MessageConsumer consumer = worker.createConsumer(queue);
+            receive(consumer);
+            await(deliveries, Math.min(prefetch + 1, 3));
+            reconnect();
+            worker.rollback();
+            expectOnly(consumer, "a", "b", "c");
+            worker.commit();
+        }
+        expectOnly(queue);
+    }
+
+    @ParameterizedTest(name = "prefetch {0}")
+    @ValueSource(ints = {1, 1000})
+    void aNewSessionThatBeginsWithARollbackGetsEachMessageOnce(int prefetch) throws Exception {
+        send(session, queue, "a", "b");
+        Session worker = connect("jms.prefetchPolicy.all=" + prefetch).createSession(Session.SESSION_TRANSACTED);
+        MessageConsumer consumer = worker.createConsumer(queue);
+        worker.rollback();
+        expect(consumer, "a", 1);
+        expectOnly(consumer, "b");
+        worker.commit();
+    }
+
+    @Test
+    void aClientThatShowsAProbeIsToldWhichOptionToRemove() throws Exception {
+        send(session, queue, "a");
+        Session worker = observed(connect("jms.localMessageExpiry=false")).createSession(Session.SESSION_TRANSACTED);
+        MessageConsumer consumer = worker.createConsumer(queue);
+        worker.rollback();
+        // The probe follows the message only because the application does not receive.
+        await(deliveries, 2);
+        expect(consumer, "a", 1);
+        assertTrue(receive(consumer).getBody(String.class).contains("remove jms.localMessageExpiry=false"));
+        assertThrows(JMSException.class, worker::commit);
+        expectOnly(consumer, "a");
+    }
+
+    @Test
+    void lostConnectionsDoNotUseUpTheClientsRedeliveryLimit() throws Exception {
+        backoutAfter(5);
+        send(session, queue, "first", "a", "b");
+        try (ServerSocket relay = listen(); Connection broken = connectThrough(relay, 1000)) {
+            broken.createSession().createConsumer(queue);
+            await(deliveries, 3);
+            for (int round = 0; round < 3; round++) {
+                reconnect();
+            }
+        }
+        // This one may have killed a listener each time.
+        try (MessageConsumer unlimited = session.createConsumer(queue)) {
+            expect(unlimited, "first", 4);
+        }
+        MessageConsumer consumer = connect("jms.redeliveryPolicy.maxRedeliveries=1").createSession().createConsumer(queue);
+        expect(consumer, "a", 2);
+        expect(consumer, "b", 2);
+    }
+}
