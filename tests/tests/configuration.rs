@@ -58,9 +58,10 @@ fn a_configuration_of_activemq_becomes_policies() {
         "     9  accepted     DEFINE REDELIVERY('payments.>') MAXFAIL(11) INITDELAY(2000) ";
     assert!(out.lines().any(|line| line.starts_with(payments)), "{out}");
     assert!(
-        out.ends_with("4 accepted, 0 ignored, 0 unsupported, 0 wrong\n"),
+        out.ends_with("6 accepted, 1 ignored, 0 unsupported, 0 wrong\n"),
         "{out}"
     );
+    assert_has(&out, "  differs in attempts: unless the client has");
     dev.define(&["DEFINE QLOCAL('payments.eu')"]);
     let (shown, _) = dev.check(
         &["mqsc", "-e", "DIS REDELIVERY(*) EFFECTIVE('payments.eu')"],

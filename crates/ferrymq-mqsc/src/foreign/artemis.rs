@@ -2,16 +2,13 @@
 //!
 //! Source: ActiveMQ Artemis, "Address Settings", "Message Redelivery and Undelivered Messages", "Message Expiry".
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_objects::{ObjectMap, RedeliveryPattern, quote};
-
+use super::artemis_merge::{ATTEMPTS, Bindings, CAP, DELAY, JITTER, MULTIPLIER, Setting, evaluate};
 use super::classic::NOT_ABOUT_FAILURES;
+use super::table::topic_pattern;
 use super::xml::{Element, Given};
-use super::{
-    Field, NotReadable, Piece, Reading, Weight, Wrong, failures, multiplier, name_part,
-    not_a_broker, percent,
-};
+use super::{NotReadable, Reading, Wrong, not_a_broker};
 use crate::Verdict;
 
 /// What an address setting says of messages that fail or expire.
@@ -24,21 +21,16 @@ const SETTINGS: [&str; 13] = [
     "expiry-address",
     "expiry-queue-prefix",
     "expiry-queue-suffix",
-    "max-delivery-attempts",
-    "max-redelivery-delay",
-    "redelivery-collision-avoidance-factor",
-    "redelivery-delay",
-    "redelivery-delay-multiplier",
+    ATTEMPTS,
+    CAP,
+    JITTER,
+    DELAY,
+    MULTIPLIER,
 ];
 
-/// An `address-setting`.
-#[derive(Debug, Clone)]
-struct Setting<'a> {
-    line: u64,
-    pattern: RedeliveryPattern,
-    given: BTreeMap<&'a str, Given<'a>>,
-    remarks: Vec<String>,
-}
+const OPENWIRE: &str = "differs in attempts: an OpenWire client applies its own redelivery policy, by default 7 deliveries in order. For its queues set MAXFAIL(7) INITDELAY(1000) REDELAY(1000) ORDER(STRICT)";
+
+const PREFETCH: &str = "differs in order: after a rollback, Artemis applies redelivery-delay also to the messages that an AMQP client had prefetched. Here they pass the failed one at once. To make them wait, set ORDER(STRICT)";
 
 pub(super) fn read(root: Element<'_>) -> Result<Reading, NotReadable> {
     if ["beans", "broker", "destinationPolicy", "plugins"].contains(&root.name()) {
@@ -56,6 +48,7 @@ pub(super) fn read(root: Element<'_>) -> Result<Reading, NotReadable> {
     }
     let mut reading = Reading::default();
     let mut settings = Vec::new();
+    let mut bindings = Bindings::new();
     let mut open = vec![root];
     while let Some(element) = open.pop() {
         match element.name() {
@@ -63,38 +56,51 @@ pub(super) fn read(root: Element<'_>) -> Result<Reading, NotReadable> {
                 open.extend(element.children().rev());
             }
             "address-setting" => settings.extend(setting(&mut reading, element)),
+            "addresses" => addresses(&mut reading, element, &mut bindings),
             "wildcard-addresses" => words(&mut reading, element),
             _ => reading.pass_over(element),
         }
     }
-    // Of several settings with one pattern, the later one overrides.
-    let mut by_pattern: ObjectMap<RedeliveryPattern, Setting<'_>> = ObjectMap::new();
-    for setting in &settings {
-        let merged = by_pattern
-            .entry(setting.pattern.clone())
-            .or_insert_with(|| setting.clone());
-        merged.given.extend(setting.given.clone());
+    let mut seen = BTreeSet::new();
+    settings.retain(|setting| {
+        let why = if !seen.insert(setting.text) {
+            "Artemis uses only the first setting with this match"
+        } else if setting.settings.is_empty() {
+            NOT_ABOUT_FAILURES
+        } else {
+            return true;
+        };
+        reading.leave(Verdict::Ignored, setting.line, setting.text, why);
+        false
+    });
+    reading.add_table(root.line(), &settings, |pattern, matching| {
+        evaluate(pattern, matching, &bindings)
+    });
+    reading.remarks.push(OPENWIRE.to_owned());
+    let has_delay = |entry: &Setting<'_>| entry.settings.contains_key(DELAY);
+    if settings.iter().any(has_delay) {
+        reading.remarks.push(PREFETCH.to_owned());
     }
-    for setting in &settings {
-        match setting.fields(&setting.pattern.inherited_in(&by_pattern)) {
-            Ok((fields, _)) if fields.is_empty() => {
-                let (line, part) = (setting.line, setting.pattern.as_str());
-                reading.leave(Verdict::Ignored, line, part, NOT_ABOUT_FAILURES);
-            }
-            Ok((fields, remarks)) => reading.pieces.push(Piece {
-                line: setting.line,
-                pattern: setting.pattern.clone(),
-                weight: Weight::Entry,
-                fields,
-                remarks,
-            }),
-            Err(Wrong { line, why }) => {
-                reading.leave(Verdict::Wrong, line, setting.pattern.as_str(), &why);
+    Ok(reading)
+}
+
+/// Collects the queues of each address.
+fn addresses<'a>(reading: &mut Reading, element: Element<'a>, bindings: &mut Bindings<'a>) {
+    let why = "its queues are not created: define them, or use AUTOQ";
+    reading.leave(Verdict::Ignored, element.line(), element.name(), why);
+    for address in element.children() {
+        let name = address.attribute("name").unwrap_or_default();
+        for queue in address.children().flat_map(Element::children) {
+            let own = queue.attribute("name").unwrap_or(name);
+            bindings.entry(name).or_default().push(own);
+            if own != name {
+                let why = format!(
+                    "differs in scope: Artemis applies the settings of the address {name}, and policies match the queue's name. Rename the queue, or give it a policy"
+                );
+                reading.leave(Verdict::Ignored, queue.line(), own, &why);
             }
         }
     }
-    reading.built_in(root.line(), vec![("MAXFAIL", "10".to_owned())]);
-    Ok(reading)
 }
 
 /// Names are words with points between them here, as they are there unless this says something else.
@@ -126,14 +132,18 @@ fn setting<'a>(reading: &mut Reading, element: Element<'a>) -> Option<Setting<'a
         );
         return None;
     }
-    let pattern = match RedeliveryPattern::new(pattern) {
-        Ok(pattern) => pattern,
-        Err(why) => {
-            let part = format!("address-setting {pattern}");
-            reading.leave(Verdict::Wrong, line, &part, &why.to_string());
-            return None;
-        }
+    if pattern.contains('>') {
+        let why = "> is not a wildcard in Artemis: write #";
+        reading.leave(Verdict::Ignored, line, pattern, why);
+        return None;
+    }
+    // Artemis reads `a#` as `a.#`.
+    let words = match pattern.strip_suffix('#') {
+        Some(start) if !start.is_empty() && !start.ends_with('.') => format!("{start}.#"),
+        Some(_) | None => pattern.to_owned(),
     };
+    let mut patterns = vec![reading.pattern(line, &words)?];
+    patterns.extend(reading.pattern(line, &topic_pattern(&words)));
     let mut given = BTreeMap::new();
     let mut vain = Vec::new();
     for child in element.children() {
@@ -155,6 +165,10 @@ fn setting<'a>(reading: &mut Reading, element: Element<'a>) -> Option<Setting<'a
                 return None;
             }
             name if SETTINGS.contains(&name) => {
+                if let Err(Wrong { line, why }) = validate(setting) {
+                    reading.leave(Verdict::Wrong, line, pattern, &why);
+                    return None;
+                }
                 given.insert(name, setting);
             }
             "no-expiry" | "expiry-delay" | "min-expiry-delay" | "max-expiry-delay" => {
@@ -180,118 +194,18 @@ fn setting<'a>(reading: &mut Reading, element: Element<'a>) -> Option<Setting<'a
     };
     Some(Setting {
         line,
-        pattern,
-        given,
+        text: pattern,
+        patterns,
         remarks,
+        settings: given,
     })
 }
 
-/// What is kept apart from its queue: failed or expired messages. The names of their settings and of our fields.
-struct Apart {
-    address: &'static str,
-    create: &'static str,
-    prefix: (&'static str, &'static str, &'static str),
-    suffix: (&'static str, &'static str),
-    name: &'static str,
-    /// The field that says where they go, with its values for queues of their own, for one of all, and for none.
-    mode: (&'static str, [&'static str; 3]),
-}
-
-const FAILED: Apart = Apart {
-    address: "dead-letter-address",
-    create: "auto-create-dead-letter-resources",
-    prefix: ("dead-letter-queue-prefix", "DLQPREFIX", "DLQ."),
-    suffix: ("dead-letter-queue-suffix", "DLQSUFFIX"),
-    name: "DLQNAME",
-    mode: ("DLQMODE", ["INDIVIDUAL", "SHARED", "NONE"]),
-};
-
-const EXPIRED: Apart = Apart {
-    address: "expiry-address",
-    create: "auto-create-expiry-resources",
-    prefix: ("expiry-queue-prefix", "EXPPREFIX", "EXP."),
-    suffix: ("expiry-queue-suffix", "EXPSUFFIX"),
-    name: "EXPNAME",
-    mode: ("EXPACT", ["EXPIRYQ", "EXPIRYQ", "DISCARD"]),
-};
-
-impl<'a> Setting<'a> {
-    /// What it says, or the most specific one that it inherits from.
-    fn resolved(inherited: &[&Self], name: &str) -> Option<Given<'a>> {
-        inherited
-            .iter()
-            .filter_map(|s| Some((&s.pattern, *s.given.get(name)?)))
-            .max_by(|(a, _), (b, _)| a.definition_order(b))
-            .map(|(_, given)| given)
-    }
-
-    fn fields(&self, inherited: &[&Self]) -> Result<(Vec<Field>, Vec<String>), Wrong> {
-        let mut fields = Vec::new();
-        let mut remarks = self.remarks.clone();
-        if let Some(given) = self.given.get("max-delivery-attempts") {
-            // Artemis has a limit only above 0.
-            let limit = Some(given.number()?).filter(|limit| *limit > 0);
-            fields.push(("MAXFAIL", failures(limit.unwrap_or(-1))));
-        }
-        if let Some(given) = self.given.get("redelivery-delay") {
-            let delay = given.number()?;
-            let text = delay.to_string();
-            fields.extend([("INITDELAY", text.clone()), ("REDELAY", text)]);
-            // The cap is ten times the delay where none is given.
-            if Self::resolved(inherited, "max-redelivery-delay").is_none() {
-                fields.push(("MAXDELAY", delay.saturating_mul(10).to_string()));
-            }
-        }
-        if let Some(given) = self.given.get("max-redelivery-delay") {
-            fields.push(("MAXDELAY", given.number()?.to_string()));
-        }
-        if let Some(given) = self.given.get("redelivery-delay-multiplier") {
-            let factor = multiplier(given.name, given.factor()?, &mut remarks);
-            fields.extend([("BACKOFF", "EXP".to_owned()), ("MULT", factor)]);
-        }
-        if let Some(given) = self.given.get("redelivery-collision-avoidance-factor") {
-            let share = percent(given.name, given.factor()?, &mut remarks);
-            fields.push(("JITTER", share));
-        }
-        for apart in [FAILED, EXPIRED] {
-            fields.extend(self.apart(inherited, &apart)?);
-        }
-        Ok((fields, remarks))
-    }
-
-    /// Where failed or expired messages go. An address and whether it gets queues of its own may come from different settings, and are one
-    /// field here: all is said again by whoever says a part of it.
-    fn apart(&self, inherited: &[&Self], apart: &Apart) -> Result<Vec<Field>, Wrong> {
-        let (prefix, prefix_field, prefix_usual) = apart.prefix;
-        let (suffix, suffix_field) = apart.suffix;
-        let parts = [apart.address, apart.create, prefix, suffix];
-        if !parts.iter().any(|part| self.given.contains_key(part)) {
-            return Ok(Vec::new());
-        }
-        let value = |name| Self::resolved(inherited, name).map(|given| given.value);
-        // An empty one takes back what is inherited.
-        let address = value(apart.address).filter(|address| !address.is_empty());
-        let creates = Self::resolved(inherited, apart.create);
-        let creates = creates.map_or(Ok(false), |given| given.yes_no())?;
-        let (field, [individual, shared, none]) = apart.mode;
-        Ok(match address {
-            None => vec![(field, none.to_owned())],
-            Some(_) if creates => {
-                let mut fields = vec![
-                    (field, individual.to_owned()),
-                    (
-                        prefix_field,
-                        name_part(value(prefix).unwrap_or(prefix_usual)),
-                    ),
-                    (suffix_field, name_part(value(suffix).unwrap_or_default())),
-                ];
-                // A name that is inherited would beat them.
-                if individual == shared {
-                    fields.push((apart.name, name_part("")));
-                }
-                fields
-            }
-            Some(address) => vec![(field, shared.to_owned()), (apart.name, quote(address))],
-        })
+fn validate(setting: Given<'_>) -> Result<(), Wrong> {
+    match setting.name {
+        ATTEMPTS | DELAY | CAP => setting.number().map(drop),
+        MULTIPLIER | JITTER => setting.factor().map(drop),
+        name if name.starts_with("auto-create") => setting.yes_no().map(drop),
+        _ => Ok(()),
     }
 }

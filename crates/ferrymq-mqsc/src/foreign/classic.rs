@@ -2,11 +2,11 @@
 //!
 //! Source: ActiveMQ, "Per Destination Policies", "Message Redelivery and DLQ Handling", and the classes that they describe for defaults.
 
+use super::classic_precedence::choose;
+use super::classic_redelivery::{Plugin, Redelivery};
+use super::table::{Entry, Group, all_destinations, is_for_topics, topic_pattern};
 use super::xml::{Element, Given};
-use super::{
-    ALL, Field, NotReadable, Piece, Reading, Weight, Wrong, failures, multiplier, name_part,
-    not_a_broker,
-};
+use super::{Field, NotReadable, Reading, Wrong, discards, name_part, not_a_broker};
 use crate::Verdict;
 use ferrymq_objects::quote;
 
@@ -24,14 +24,10 @@ const AROUND: [&str; 10] = [
     "defaultEntry",
 ];
 
-/// The longest delay that a policy can have stands for none: milliseconds of a day.
-const NO_CAP: i64 = 86_400_000;
-
 /// The queue for the dead letters of all queues without another.
 const SHARED_QUEUE: &str = "ActiveMQ.DLQ";
 
-/// Policies match the queue of a managed subscription by this prefix and its topic.
-const TOPICS: &str = "SYSTEM.TOPIC.";
+const AUDIT: &str = "differs in destination: if several subscribers fail on a publication, Classic's audit keeps one dead letter. Here each has its own, so select by JMS_FerryMQ_DeadLetterSubscription";
 
 /// Whether this reader looks into elements of this name.
 pub(super) fn is_known(name: &str) -> bool {
@@ -52,24 +48,26 @@ pub(super) fn read(root: Element<'_>) -> Result<Reading, NotReadable> {
         return Err(not_a_broker(root, "broker or destinationPolicy"));
     }
     let mut reading = Reading::default();
-    let mut open = vec![(root, Weight::Entry)];
-    while let Some((element, weight)) = open.pop() {
+    let (mut strategies, mut policies) = (Vec::new(), Vec::new());
+    let mut plugin = Plugin::default();
+    let mut open = vec![(root, false)];
+    while let Some((element, is_default)) = open.pop() {
         let (name, line) = (element.name(), element.line());
         let read = match name {
-            "policyEntry" => policy_entry(&mut reading, element, weight),
-            "redeliveryPolicy" => redelivery_policy(&mut reading, element, weight),
+            "policyEntry" => policy_entry(&mut reading, element, is_default)
+                .map(|entry| strategies.extend(entry)),
+            "redeliveryPolicy" => Redelivery::read(&mut reading, element)
+                .and_then(|policy| entry(&mut reading, element, is_default, policy))
+                .map(|entry| policies.extend(entry)),
             "discardingDLQBrokerPlugin" => {
                 reading.leave(Verdict::Unsupported, line, name, DISCARDS);
                 Ok(())
             }
             name if AROUND.contains(&name) => {
-                let weight = match name {
-                    "defaultEntry" => Weight::Fallback,
-                    _ => weight,
-                };
-                open.extend(element.children().rev().map(|child| (child, weight)));
+                let is_default = is_default || name == "defaultEntry";
+                open.extend(element.children().rev().map(|child| (child, is_default)));
                 if name == "redeliveryPlugin" {
-                    plugin(&mut reading, element)
+                    plugin.read(&mut reading, element)
                 } else {
                     Ok(())
                 }
@@ -83,91 +81,110 @@ pub(super) fn read(root: Element<'_>) -> Result<Reading, NotReadable> {
             reading.leave(Verdict::Wrong, line, name, &why);
         }
     }
-    reading.built_in(root.line(), DeadLetters::default().fields());
-    reading.built_in(root.line(), Redelivery::default().fields(&mut Vec::new()));
+    let default = DeadLetters::default();
+    reading.add_table(root.line(), &strategies, |pattern, matching| {
+        vec![choose(pattern, matching, |dead| {
+            dead.unwrap_or(&default).group(is_for_topics(pattern))
+        })]
+    });
+    reading.add_table(root.line(), &policies, |pattern, matching| {
+        vec![choose(pattern, matching, |policy| {
+            plugin.group(policy, is_for_topics(pattern))
+        })]
+    });
+    reading.remarks.push(AUDIT.to_owned());
     Ok(reading)
 }
 
 /// Why most of a configuration is left out.
 pub(super) const NOT_ABOUT_FAILURES: &str = "not a redelivery or dead-letter setting";
 
-const DISCARDS: &str =
-    "failed messages are not discarded: they go to the queue manager's dead-letter queue";
-
-/// The patterns of queues that an entry is for; `None` if it is for something else.
-fn queues(element: Element<'_>, weight: Weight) -> Result<Option<String>, Wrong> {
-    if let Some(queues) = element.attribute("queue") {
-        return Ok(Some(queues.to_owned()));
-    }
-    let is_about_failures =
-        element.name() == "redeliveryPolicy" || element.children().any(is_strategy);
-    if let Some(topics) = element.attribute("topic").filter(|_| is_about_failures) {
-        let patterns: Vec<_> = topics
-            .split(',')
-            .map(|topic| format!("{TOPICS}{}", topic.trim()))
-            .collect();
-        return Ok(Some(patterns.join(",")));
-    }
-    let others = ["topic", "tempQueue", "tempTopic"];
-    if element.attributes().any(|a| others.contains(&a.name)) {
-        return Ok(None);
-    }
-    if weight == Weight::Fallback {
-        return Ok(Some(ALL.to_owned()));
-    }
-    let (line, why) = (
-        element.line(),
-        "the entry has no queue attribute".to_owned(),
-    );
-    Err(Wrong { line, why })
-}
+const DISCARDS: &str = "failed messages are not discarded: they are dead-lettered, and a DLQRULE with their ORIGQ and DLQACT(KILL) removes them";
 
 fn is_strategy(element: Element<'_>) -> bool {
     element.attribute("name").unwrap_or(element.name()) == "deadLetterStrategy"
 }
 
-/// Takes an entry for queues, and says of others why not.
-fn take(
+/// An entry with the destinations that it is for; `None` for temporary ones.
+fn entry<'a, T>(
     reading: &mut Reading,
-    element: Element<'_>,
-    weight: Weight,
-    fields: &[Field],
-    remarks: &[String],
-) -> Result<(), Wrong> {
+    element: Element<'a>,
+    is_default: bool,
+    settings: T,
+) -> Result<Option<Entry<'a, T>>, Wrong> {
     let line = element.line();
-    let Some(queues) = queues(element, weight)? else {
-        let why = "the entry is for temporary destinations, or has no dead-letter strategy";
+    let topics = element.attribute("topic");
+    let mut patterns = Vec::new();
+    let text = if is_default {
+        patterns.extend(all_destinations());
+        ""
+    } else if let Some(list) = topics.or_else(|| element.attribute("queue")) {
+        for name in list.split(',').map(str::trim) {
+            if name.contains('#') {
+                let why = "# is not a wildcard in Classic: write >";
+                reading.leave(Verdict::Ignored, line, name, why);
+            } else if topics.is_some() {
+                patterns.extend(reading.pattern(line, &topic_pattern(name)));
+            } else {
+                patterns.extend(reading.pattern(line, name));
+            }
+        }
+        list
+    } else if element
+        .attributes()
+        .any(|a| matches!(a.name, "tempQueue" | "tempTopic"))
+    {
+        let why = "temporary destinations follow the policies of their names: define 'AMQP.>' or 'SYSTEM.TOPIC.TEMP.>'";
         reading.leave(Verdict::Ignored, line, element.name(), why);
-        return Ok(());
+        return Ok(None);
+    } else {
+        let why = "the entry has no queue or topic attribute".to_owned();
+        return Err(Wrong { line, why });
     };
-    let piece = |pattern| Piece {
+    Ok(Some(Entry {
         line,
-        pattern,
-        weight,
-        fields: fields.to_vec(),
-        remarks: remarks.to_vec(),
-    };
-    reading.take(&queues, piece, line);
-    Ok(())
+        text,
+        patterns,
+        remarks: Vec::new(),
+        settings,
+    }))
 }
 
 /// Where dead letters go. Defaults are those of Classic.
 #[derive(Debug)]
 struct DeadLetters {
     target: Target,
+    queues: Naming,
+    topics: Naming,
+    per_subscriber: bool,
     non_persistent: bool,
     expired: bool,
     /// Milliseconds; 0 or less is for ever.
     kept_for: i64,
 }
 
+/// The dead-letter destinations of one kind of source.
+#[derive(Debug)]
+struct Naming {
+    prefix: String,
+    suffix: String,
+    is_queue: bool,
+}
+
+impl Naming {
+    fn with_prefix(prefix: &str) -> Self {
+        Self {
+            prefix: prefix.to_owned(),
+            suffix: String::new(),
+            is_queue: true,
+        }
+    }
+}
+
 #[derive(Debug)]
 enum Target {
     Shared(String),
-    Individual {
-        prefix: String,
-        suffix: String,
-    },
+    Individual,
     /// Dropped there, and here on the dead-letter queue of the queue manager.
     None,
 }
@@ -176,6 +193,9 @@ impl Default for DeadLetters {
     fn default() -> Self {
         Self {
             target: Target::Shared(SHARED_QUEUE.to_owned()),
+            queues: Naming::with_prefix("ActiveMQ.DLQ.Queue."),
+            topics: Naming::with_prefix("ActiveMQ.DLQ.Topic."),
+            per_subscriber: false,
             non_persistent: false,
             expired: true,
             kept_for: 0,
@@ -184,15 +204,50 @@ impl Default for DeadLetters {
 }
 
 impl DeadLetters {
-    fn fields(&self) -> Vec<Field> {
+    fn group(&self, for_topics: bool) -> Group {
+        let naming = if for_topics {
+            &self.topics
+        } else {
+            &self.queues
+        };
+        let mut remarks = Vec::new();
+        if matches!(self.target, Target::None) {
+            remarks.push(discards("failed messages with this strategy"));
+        } else if for_topics {
+            remarks.push(discards("failed messages of non-durable subscribers"));
+        }
+        let differences = [
+            (
+                !naming.is_queue,
+                "differs in destination: Classic publishes these dead letters to a topic. Read the queue of that name instead",
+            ),
+            (
+                for_topics && self.per_subscriber,
+                "differs in destination: Classic adds .CLIENTID:NAME to the topic's name. Here its subscriptions share the queue, so select by JMS_FerryMQ_DeadLetterSubscription",
+            ),
+            (
+                self.non_persistent,
+                "differs in persistence: Classic makes non-persistent dead letters persistent, and here they keep their delivery mode. Send them as persistent to keep them over a restart",
+            ),
+        ];
+        let applying = differences.into_iter().filter(|(applies, _)| *applies);
+        remarks.extend(applying.map(|(_, remark)| remark.to_owned()));
+        Group {
+            fields: self.fields(naming),
+            remarks,
+            weight: None,
+        }
+    }
+
+    fn fields(&self, naming: &Naming) -> Vec<Field> {
         let mut fields = match &self.target {
             Target::Shared(name) => {
                 vec![("DLQMODE", "SHARED".to_owned()), ("DLQNAME", quote(name))]
             }
-            Target::Individual { prefix, suffix } => vec![
+            Target::Individual => vec![
                 ("DLQMODE", "INDIVIDUAL".to_owned()),
-                ("DLQPREFIX", name_part(prefix)),
-                ("DLQSUFFIX", name_part(suffix)),
+                ("DLQPREFIX", name_part(&naming.prefix)),
+                ("DLQSUFFIX", name_part(&naming.suffix)),
             ],
             Target::None => vec![("DLQMODE", "NONE".to_owned())],
         };
@@ -209,9 +264,12 @@ impl DeadLetters {
     }
 }
 
-fn policy_entry(reading: &mut Reading, element: Element<'_>, weight: Weight) -> Result<(), Wrong> {
+fn policy_entry<'a>(
+    reading: &mut Reading,
+    element: Element<'a>,
+    is_default: bool,
+) -> Result<Option<Entry<'a, DeadLetters>>, Wrong> {
     let mut dead = DeadLetters::default();
-    let is_for_queues = queues(element, weight)?.is_some();
     let mut vain = Vec::new();
     for given in element.attributes() {
         match given.name {
@@ -227,67 +285,67 @@ fn policy_entry(reading: &mut Reading, element: Element<'_>, weight: Weight) -> 
     for child in element.children() {
         if !is_strategy(child) {
             vain.push(child.name());
-        } else if is_for_queues {
+        } else {
             let inline = child.children().next().ok_or_else(|| Wrong {
                 line: child.line(),
                 why: "the dead-letter strategy is empty or a reference: write it into the entry"
                     .to_owned(),
             })?;
-            strategy(
-                reading,
-                inline,
-                element.attribute("topic").is_some(),
-                &mut dead,
-            )?;
+            strategy(reading, inline, &mut dead)?;
         }
     }
     let remarks = match vain.as_slice() {
         [] => Vec::new(),
         vain => vec![format!("{}: {NOT_ABOUT_FAILURES}", vain.join(", "))],
     };
-    take(reading, element, weight, &dead.fields(), &remarks)
+    let entry = entry(reading, element, is_default, dead)?;
+    Ok(entry.map(|entry| Entry { remarks, ..entry }))
 }
 
 fn strategy(
     reading: &mut Reading,
     element: Element<'_>,
-    for_topics: bool,
     dead: &mut DeadLetters,
 ) -> Result<(), Wrong> {
     let (name, line) = (element.bean_name(), element.line());
     let name = name.as_str();
-    // The name of a subscription's dead-letter queue continues with TOPIC. or SUB.
-    let mut prefix = if for_topics {
-        "ActiveMQ.DLQ."
-    } else {
-        "ActiveMQ.DLQ.Queue."
-    };
-    let (mut suffix, mut shared) = ("", SHARED_QUEUE);
+    let mut shared = SHARED_QUEUE;
     for given in element.properties()? {
         match given.name {
             "processNonPersistent" => dead.non_persistent = given.yes_no()?,
             "processExpired" => dead.expired = given.yes_no()?,
             "expiration" => dead.kept_for = given.number()?,
-            "queuePrefix" if !for_topics => prefix = given.value,
-            "queueSuffix" if !for_topics => suffix = given.value,
-            "topicPrefix" if for_topics => prefix = given.value,
-            "topicSuffix" if for_topics => suffix = given.value,
-            "deadLetterQueue" => shared = given.value,
-            _ => strategy_detail(reading, given)?,
+            "queuePrefix" => given.value.clone_into(&mut dead.queues.prefix),
+            "queueSuffix" => given.value.clone_into(&mut dead.queues.suffix),
+            "topicPrefix" => given.value.clone_into(&mut dead.topics.prefix),
+            "topicSuffix" => given.value.clone_into(&mut dead.topics.suffix),
+            "useQueueForQueueMessages" if given.yes_no()? => {}
+            "useQueueForQueueMessages" => {
+                dead.queues.is_queue = false;
+                strategy_detail(reading, given);
+            }
+            "useQueueForTopicMessages" => dead.topics.is_queue = given.yes_no()?,
+            "destinationPerDurableSubscriber" => dead.per_subscriber = given.yes_no()?,
+            "deadLetterQueue" => shared = given.value.trim_start_matches("queue://"),
+            _ => strategy_detail(reading, given),
         }
     }
     let named = element.children().filter(|c| c.name() == "deadLetterQueue");
-    let mut names = named
-        .flat_map(Element::children)
-        .filter_map(|queue| queue.attribute("physicalName"));
+    if let Some(destination) = named.flat_map(Element::children).next() {
+        shared = destination.attribute("physicalName").ok_or_else(|| Wrong {
+            line: destination.line(),
+            why: "deadLetterQueue is not read in this form: write <queue physicalName=\"...\"/>"
+                .to_owned(),
+        })?;
+        dead.queues.is_queue = destination.name() != "topic";
+        dead.topics.is_queue = dead.queues.is_queue;
+    }
     dead.target = match name {
-        "sharedDeadLetterStrategy" => Target::Shared(names.next().unwrap_or(shared).to_owned()),
-        "individualDeadLetterStrategy" => Target::Individual {
-            prefix: prefix.to_owned(),
-            suffix: suffix.to_owned(),
-        },
+        "sharedDeadLetterStrategy" => Target::Shared(shared.to_owned()),
+        "individualDeadLetterStrategy" => Target::Individual,
         "discarding" | "discardingDeadLetterStrategy" => {
             reading.leave(Verdict::Unsupported, line, name, DISCARDS);
+            (dead.non_persistent, dead.expired) = (false, false);
             Target::None
         }
         _ => {
@@ -299,126 +357,15 @@ fn strategy(
 }
 
 /// What a strategy says that no policy does.
-fn strategy_detail(reading: &mut Reading, given: Given<'_>) -> Result<(), Wrong> {
+fn strategy_detail(reading: &mut Reading, given: Given<'_>) {
     let (verdict, why) = match given.name {
         "enableAudit" | "maxAuditDepth" | "maxProducersToAudit" => (
             Verdict::Ignored,
             "dead letters are not deduplicated: a message is kept every time it fails",
         ),
-        "topicPrefix" | "topicSuffix" | "queuePrefix" | "queueSuffix" => (
-            Verdict::Ignored,
-            "this entry is for the other kind of destination",
-        ),
-        "destinationPerDurableSubscriber" => (
-            Verdict::Ignored,
-            "each durable subscription has its own dead-letter queue",
-        ),
-        "useQueueForQueueMessages" | "useQueueForTopicMessages" if given.yes_no()? => return Ok(()),
-        "useQueueForTopicMessages" => (Verdict::Ignored, "dead letters go to queues"),
         "useQueueForQueueMessages" => (Verdict::Unsupported, "dead letters go to queues"),
         _ => (Verdict::Unsupported, "unknown setting"),
     };
     let part = format!("{}=\"{}\"", given.name, given.value);
     reading.leave(verdict, given.line, &part, why);
-    Ok(())
-}
-
-fn plugin(reading: &mut Reading, element: Element<'_>) -> Result<(), Wrong> {
-    for given in element.attributes() {
-        let drops = ["fallbackToDeadLetter", "sendToDlqIfMaxRetriesExceeded"];
-        if drops.contains(&given.name) && !given.yes_no()? {
-            let part = format!("{}=\"false\"", given.name);
-            let why = "failed messages are not discarded: they are dead-lettered";
-            reading.leave(Verdict::Unsupported, given.line, &part, why);
-        }
-    }
-    Ok(())
-}
-
-/// How often and when messages are delivered again. Defaults are those of Classic.
-#[derive(Debug)]
-struct Redelivery {
-    /// Deliveries after the first one.
-    maximum: i64,
-    initial: i64,
-    later: i64,
-    longest: i64,
-    exponential: bool,
-    multiplier: f64,
-    spread: bool,
-    spread_percent: i64,
-}
-
-impl Default for Redelivery {
-    fn default() -> Self {
-        Self {
-            maximum: 6,
-            initial: 1_000,
-            later: 1_000,
-            longest: -1,
-            exponential: false,
-            multiplier: 5.0,
-            spread: false,
-            spread_percent: 15,
-        }
-    }
-}
-
-impl Redelivery {
-    fn fields(&self, remarks: &mut Vec<String>) -> Vec<Field> {
-        // Redeliveries there, failed deliveries here: one more.
-        let allowed = match self.maximum {
-            -1 => -1,
-            number => number.saturating_add(1),
-        };
-        // There a cap below the delays does nothing.
-        let longest = match self.longest {
-            -1 => NO_CAP,
-            longest => longest.max(self.initial).max(self.later),
-        };
-        let mut fields = vec![
-            ("MAXFAIL", failures(allowed)),
-            ("INITDELAY", self.initial.to_string()),
-            ("REDELAY", self.later.to_string()),
-            ("MAXDELAY", longest.to_string()),
-        ];
-        if self.exponential && self.multiplier > 1.0 {
-            let factor = multiplier("backOffMultiplier", self.multiplier, remarks);
-            fields.extend([("BACKOFF", "EXP".to_owned()), ("MULT", factor)]);
-        } else {
-            fields.push(("BACKOFF", "FIXED".to_owned()));
-        }
-        let spread = if self.spread { self.spread_percent } else { 0 };
-        fields.push(("JITTER", spread.to_string()));
-        fields
-    }
-}
-
-fn redelivery_policy(
-    reading: &mut Reading,
-    element: Element<'_>,
-    weight: Weight,
-) -> Result<(), Wrong> {
-    let mut policy = Redelivery::default();
-    for given in element.properties()? {
-        match given.name {
-            "queue" | "topic" | "tempQueue" | "tempTopic" | "id" => {}
-            "maximumRedeliveries" => policy.maximum = given.number()?,
-            "initialRedeliveryDelay" => policy.initial = given.number()?,
-            "redeliveryDelay" => policy.later = given.number()?,
-            "maximumRedeliveryDelay" => policy.longest = given.number()?,
-            "useExponentialBackOff" => policy.exponential = given.yes_no()?,
-            "backOffMultiplier" => policy.multiplier = given.factor()?,
-            "useCollisionAvoidance" => policy.spread = given.yes_no()?,
-            "collisionAvoidancePercent" => policy.spread_percent = given.number()?,
-            "preDispatchCheck" => {
-                let why = "the queue manager counts failures itself";
-                reading.leave(Verdict::Ignored, given.line, given.name, why);
-            }
-            name => reading.leave(Verdict::Unsupported, given.line, name, "unknown setting"),
-        }
-    }
-    let mut remarks = Vec::new();
-    let fields = policy.fields(&mut remarks);
-    take(reading, element, weight, &fields, &remarks)
 }

@@ -1,16 +1,21 @@
 //! Configurations of ActiveMQ as MQSC: what they say of messages that fail or expire becomes redelivery policies.
 //!
-//! Each entry of a configuration becomes one command, so that a report can say by line what became of it. Policies are merged field by
+//! Each entry of a configuration becomes commands with its line. A remark that begins with "differs in" names behaviour that they do not
+//! keep, and the remedy. Policies are merged field by
 //! field (`objects`), as Artemis does. ActiveMQ Classic has two tables, one for dead letters and one for redelivery, and takes all of a
 //! table from one entry: so an entry becomes a policy that gives every field of its table. `MERGE(NO)` would cut off the other table too.
 
 mod artemis;
+mod artemis_merge;
 mod classic;
+mod classic_precedence;
+mod classic_redelivery;
+mod table;
 mod xml;
 
 use std::collections::BTreeSet;
 
-use ferrymq_objects::{QueueManager, RedeliveryPattern, quote};
+use ferrymq_objects::{DELAY_MAX, Queue, QueueManager, RedeliveryPattern, quote};
 
 use crate::display::clean;
 use crate::rehearsal::{ScriptCommand, Unreadable};
@@ -68,7 +73,7 @@ pub fn translate(
         Product::ActiveMq => classic::read(root)?,
         Product::Artemis => artemis::read(root)?,
     };
-    Ok(reading.translated(definitions))
+    Ok(reading.translated(root.line(), definitions))
 }
 
 fn not_a_broker(root: xml::Element<'_>, expected: &str) -> NotReadable {
@@ -90,8 +95,6 @@ struct Wrong {
 enum Weight {
     /// What the product does by itself.
     BuiltIn,
-    /// For queues without an entry.
-    Fallback,
     Entry,
 }
 
@@ -115,10 +118,20 @@ struct Reading {
     left: Vec<Translated>,
     /// Some part could not be read. It may override the product's defaults, so they are not imported.
     is_incomplete: bool,
+    /// Some topic has an individual dead-letter or expiry queue.
+    names_queues_after_topics: bool,
+    /// Differences that concern every policy.
+    remarks: Vec<String>,
 }
 
 /// The pattern of every queue.
 const ALL: &str = ">";
+
+/// Differences from both brokers.
+const DIFFERENCES: [&str; 2] = [
+    "differs in scope: a subscription takes its policy and its dead-letter queue's name from its own topic string, in which / also separates words. Give topics with / and subscriptions with wildcards their own SYSTEM.TOPIC policy",
+    "differs in attempts: a message that fails on a dead-letter or expiry queue stays there, and returns without limit. Let its consumer commit it, or use `ferrymq dlq purge`",
+];
 
 impl Reading {
     fn leave(&mut self, verdict: Verdict, line: u64, part: &str, why: &str) {
@@ -148,6 +161,10 @@ impl Reading {
                     element.bean_name()
                 )
             }
+            (name, _) if element.contains("redeliveryPolicy") => {
+                let why = "differs in attempts: a client's redelivery policy is not imported. Set MAXFAIL to its maximumRedeliveries plus 1 for that client's queues";
+                return self.leave(Verdict::Ignored, element.line(), name, why);
+            }
             (name, _) => {
                 return self.leave(
                     Verdict::Ignored,
@@ -161,44 +178,35 @@ impl Reading {
         self.leave(Verdict::Unsupported, element.line(), element.name(), &why);
     }
 
-    /// Takes what an entry says, once for each of its patterns.
-    fn take(&mut self, patterns: &str, piece: impl Fn(RedeliveryPattern) -> Piece, line: u64) {
-        for pattern in patterns.split(',').map(str::trim) {
-            match RedeliveryPattern::new(pattern) {
-                Ok(pattern) => self.pieces.push(piece(pattern)),
-                Err(why) => self.leave(Verdict::Wrong, line, pattern, &why.to_string()),
+    /// Reports a pattern that is invalid.
+    fn pattern(&mut self, line: u64, text: &str) -> Option<RedeliveryPattern> {
+        RedeliveryPattern::new(text)
+            .inspect_err(|why| self.leave(Verdict::Wrong, line, text, &why.to_string()))
+            .ok()
+    }
+
+    /// Removes the broker's defaults where an unread part or an existing policy may override them.
+    fn drop_overridden_defaults(&mut self, definitions: &QueueManager) {
+        for piece in core::mem::take(&mut self.pieces) {
+            let there = definitions
+                .redelivery
+                .get(&piece.pattern)
+                .map(|p| p.settings());
+            let says = |(keyword, _): &Field| there.iter().any(|s| s.get(keyword).is_some());
+            if piece.weight == Weight::Entry
+                || !(self.is_incomplete || piece.fields.iter().any(says))
+            {
+                self.pieces.push(piece);
+            } else if !self.is_incomplete {
+                let why = "the broker's default does not replace the existing policy: run this command to apply it";
+                self.leave(Verdict::Ignored, piece.line, &piece.text("ALTER"), why);
             }
         }
     }
 
-    /// Says for all queues what the product does by itself, unless the configuration says it.
-    fn built_in(&mut self, line: u64, fields: Vec<Field>) {
-        let all = |p: &&Piece| p.pattern.as_str() == ALL;
-        let said = |keyword| {
-            let mut pieces = self.pieces.iter().filter(all);
-            pieces.any(|p| p.fields.iter().any(|(k, _)| *k == keyword))
-        };
-        if self.is_incomplete || fields.iter().any(|(keyword, _)| said(*keyword)) {
-            return;
-        }
-        let remark = "the broker's default, because the file does not set it";
-        let piece = |pattern| Piece {
-            line,
-            pattern,
-            weight: Weight::BuiltIn,
-            fields: fields.clone(),
-            remarks: vec![remark.to_owned()],
-        };
-        self.take(ALL, piece, line);
-    }
-
-    fn translated(mut self, definitions: &QueueManager) -> Vec<Translated> {
+    fn translated(mut self, root_line: u64, definitions: &QueueManager) -> Vec<Translated> {
         let policies = &definitions.redelivery;
-        self.pieces.retain(|piece| {
-            let there = policies.get(&piece.pattern).map(|p| p.settings());
-            let says = |(keyword, _): &Field| there.iter().any(|s| s.get(keyword).is_some());
-            piece.weight != Weight::BuiltIn || !piece.fields.iter().any(says)
-        });
+        self.drop_overridden_defaults(definitions);
         // What others inherit from comes first.
         self.pieces.sort_by(|a, b| {
             let order = a.pattern.definition_order(&b.pattern);
@@ -212,32 +220,107 @@ impl Reading {
             } else {
                 "ALTER"
             };
-            all.push(piece.command(verb));
+            all.push(command(piece.line, &piece.text(verb), &piece.remarks));
+        }
+        if self.names_queues_after_topics && !definitions.attributes.names_dead_letters_by_topic() {
+            let remark = "individual queues are named after the topic, as on the broker, also for existing subscriptions";
+            all.push(command(
+                root_line,
+                "ALTER QMGR SUBDLQ(TOPIC)",
+                &[remark.to_owned()],
+            ));
         }
         all.append(&mut self.left);
+        if !self.pieces.is_empty() {
+            let mut remarks = self.remarks;
+            remarks.extend(DIFFERENCES.map(str::to_owned));
+            remarks.extend(overrides(definitions));
+            let judgement = Judgement {
+                line: root_line,
+                verdict: Verdict::Ignored,
+                remarks,
+            };
+            let part = "general behaviour".to_owned();
+            all.push(Translated::Left { part, judgement });
+        }
         all
     }
 }
 
 impl Piece {
-    fn command(&self, verb: &str) -> Translated {
+    fn text(&self, verb: &str) -> String {
         let fields = self.fields.iter().map(|(k, v)| format!(" {k}({v})"));
         let fields: String = fields.collect();
         let pattern = quote(self.pattern.as_str());
-        let text = format!("{verb} REDELIVERY({pattern}){fields}");
-        let statement = parse(&text).map_err(|error| Unreadable {
-            line: self.line,
-            why: error.to_string(),
-        });
-        Translated::Command {
-            command: ScriptCommand {
-                line: self.line,
-                text: clean(&text),
-                statement,
-            },
-            remarks: self.remarks.clone(),
-        }
+        format!("{verb} REDELIVERY({pattern}){fields}")
     }
+}
+
+fn command(line: u64, text: &str, remarks: &[String]) -> Translated {
+    let statement = parse(text).map_err(|error| Unreadable {
+        line,
+        why: error.to_string(),
+    });
+    Translated::Command {
+        command: ScriptCommand {
+            line,
+            text: clean(text),
+            statement,
+        },
+        remarks: remarks.iter().map(|remark| clean(remark)).collect(),
+    }
+}
+
+/// Remarks on existing definitions that can override imported policies.
+fn overrides(definitions: &QueueManager) -> Vec<String> {
+    let mut remarks = Vec::new();
+    let queues = definitions.queues.iter().filter(|(_, queue)| {
+        let local = match queue {
+            Queue::Local(local) => local,
+            Queue::Model(model) => &model.template,
+            Queue::Remote(_) | Queue::Alias(_) => return false,
+        };
+        local.backout_threshold > 0 || local.backout_requeue_name.is_some()
+    });
+    if let Some(names) = listed(queues.map(|(name, _)| name.as_str())) {
+        remarks.push(format!(
+            "differs in scope: BOTHRESH or BOQNAME overrides the policies on {names}. Set BOTHRESH(0) BOQNAME(' ') there"
+        ));
+    }
+    if let Some(names) = listed(definitions.redelivery.keys().map(RedeliveryPattern::as_str)) {
+        remarks.push(format!(
+            "differs in scope: existing policies ({names}) keep the attributes that this import does not set. Check the result with `ferrymq dlq policy test QUEUE`"
+        ));
+    }
+    remarks
+}
+
+/// The first five names and the number of the rest; `None` without any.
+fn listed<'a>(mut names: impl Iterator<Item = &'a str>) -> Option<String> {
+    let first = names.by_ref().take(5).collect::<Vec<_>>().join(", ");
+    match names.count() {
+        0 if first.is_empty() => None,
+        0 => Some(first),
+        more => Some(format!("{first} and {more} more")),
+    }
+}
+
+/// The remark for messages that only FerryMQ keeps.
+fn discards(messages: &str) -> String {
+    format!(
+        "differs in destination: the broker discards {messages}. Here they are kept: use `ferrymq dlq purge`, or a DLQRULE with DLQACT(KILL) whose ORIGQ or SELECTOR matches only them"
+    )
+}
+
+/// A delay within the limits of a policy, and a remark if it was longer.
+fn delay(milliseconds: i64, remarks: &mut Vec<String>) -> String {
+    let wanted = u64::try_from(milliseconds).unwrap_or(0);
+    if wanted > DELAY_MAX {
+        remarks.push(format!(
+            "differs in delay: {wanted} ms is cut to one day. For longer pauses, use a DLQRULE with DLQACT(RETRY) and CYCLEDELAY"
+        ));
+    }
+    wanted.min(DELAY_MAX).to_string()
 }
 
 /// A part of a name. MQSC has a blank for none.
@@ -253,9 +336,9 @@ fn failures(number: i64) -> String {
     }
 }
 
-/// A factor as `MULT` has it, and a remark if it has more digits.
+/// A factor as `MULT` has it, and a remark if it has more digits or is out of range.
 fn multiplier(name: &str, factor: f64, remarks: &mut Vec<String>) -> String {
-    let text = format!("{factor:.3}");
+    let text = format!("{:.3}", factor.clamp(1.0, 100.0));
     let short = text.trim_end_matches('0');
     let end = if short.ends_with('.') { "0" } else { "" };
     rounded(name, factor, format!("{short}{end}"), 1.0, remarks)
@@ -270,7 +353,7 @@ fn percent(name: &str, factor: f64, remarks: &mut Vec<String>) -> String {
 fn rounded(name: &str, factor: f64, text: String, unit: f64, remarks: &mut Vec<String>) -> String {
     let is = text.parse::<f64>().unwrap_or(factor) / unit;
     if (is - factor).abs() > 1e-9 {
-        remarks.push(format!("{name} {factor} is rounded to {is}"));
+        remarks.push(format!("differs in delay: {name} {factor} is rounded to {is}. Check the delays with `ferrymq dlq policy test QUEUE`"));
     }
     text
 }

@@ -112,6 +112,13 @@ impl<'a> Element<'a> {
         elements.map(move |node| Self { node, lines })
     }
 
+    /// Whether it or anything within it has this [name](Self::bean_name).
+    pub(super) fn contains(self, name: &str) -> bool {
+        let lines = self.lines;
+        let mut nodes = self.node.descendants();
+        nodes.any(|node| Self { node, lines }.bean_name() == name)
+    }
+
     pub(super) fn attributes(self) -> impl Iterator<Item = Given<'a>> {
         let lines = self.lines;
         self.node.attributes().map(move |a| Given {

@@ -1,5 +1,7 @@
 //! Configurations of ActiveMQ, and the policies that they become.
 
+mod behaviour;
+
 use crate::{Judgement, Product, Rehearsal, Translated, Verdict, parse, translate};
 
 const DEAD_LETTERS: &str = include_str!("../../../../tests/fixtures/activemq/dead-letters.xml");
@@ -31,8 +33,9 @@ impl Imported {
         let translated = translate(product, text, self.definitions.queue_manager()).unwrap();
         for step in translated {
             self.judged.push(match step {
-                Translated::Command { command, .. } => {
-                    let judgement = self.definitions.judge(&command);
+                Translated::Command { command, remarks } => {
+                    let mut judgement = self.definitions.judge(&command);
+                    judgement.remarks.extend(remarks);
                     (command.text, judgement)
                 }
                 Translated::Left { part, judgement } => (part, judgement),
@@ -248,7 +251,7 @@ fn each_part_has_its_line_and_its_word() {
         enableAudit="false"/>
     </deadLetterStrategy></policyEntry>
     <policyEntry queue="a b"/>
-    <policyEntry topic="T"/>
+    <policyEntry tempTopic="true"/>
   </policyEntries></policyMap></destinationPolicy>
   <plugins>
     <redeliveryPlugin sendToDlqIfMaxRetriesExceeded="false"><redeliveryPolicyMap>
@@ -266,6 +269,7 @@ fn each_part_has_its_line_and_its_word() {
     assert_eq!(
         of(Verdict::Ignored),
         [
+            (1, "general behaviour"),
             (2, "persistenceAdapter"),
             (7, "enableAudit=\"false\""),
             (10, "policyEntry")
@@ -431,7 +435,10 @@ fn artemis_values_mean_what_they_mean_there() {
         "<dead-letter-address>LOST</dead-letter-address>",
     );
     assert!(own.is_clean());
-    assert_eq!(own.judged(Verdict::Ignored), [(1, "activemq.management#")]);
+    assert_eq!(
+        own.judged(Verdict::Ignored),
+        [(1, "activemq.management#"), (1, "general behaviour")]
+    );
 }
 
 #[test]

@@ -43,5 +43,5 @@ ferrymq get SUPPORT.INBOX --id 03 --wait 60s -o json
 
 cp "$REPOSITORY/tests/fixtures/activemq/redelivery.xml" activemq.xml
 cp "$REPOSITORY/tests/fixtures/activemq/address-settings.xml" broker.xml
-doc dead-letters/from-activemq.1
+doc activemq-import/run-the-import.1
 printed MAXFAIL

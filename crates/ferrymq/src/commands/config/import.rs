@@ -98,7 +98,14 @@ pub(super) async fn run(
             line.remarks = vec![why];
         }
         if is_text {
+            let (differences, others): (Vec<_>, _) = std::mem::take(&mut line.remarks)
+                .into_iter()
+                .partition(|remark| remark.starts_with("differs in "));
+            line.remarks = others;
             invocation.output.line(&line.text())?;
+            for difference in differences {
+                invocation.output.line(&format!("{:21}{difference}", ""))?;
+            }
         }
     }
     finish(
