@@ -1,4 +1,4 @@
-//! Installs the stock AMQP clients and the Artemis that the tests run, and lints the Java and JavaScript code.
+//! Installs the stock AMQP clients and the ActiveMQ brokers that the tests run, and lints the Java and JavaScript code.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -35,7 +35,9 @@ pub(crate) fn install(workspace: &Workspace, python: &Python) -> PathBuf {
     let jakarta = jms("jms", &["dependency:copy-dependencies"]);
     let javax = jms("jms-javax", &["dependency:copy-dependencies", "-Pjavax"]);
     let artemis = jms("artemis", &["dependency:unpack@artemis"]);
-    for result in [jakarta, javax, artemis, proton, install_rhea(workspace)] {
+    let classic = jms("classic", &["dependency:copy-dependencies", "-Pclassic"]);
+    let rhea = install_rhea(workspace);
+    for result in [jakarta, javax, artemis, classic, proton, rhea] {
         if let Err(Outcome::Failed(cause)) = result {
             eprintln!("xtask: continuing without an AMQP client: {cause}");
         }

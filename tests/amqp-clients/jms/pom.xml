@@ -18,6 +18,22 @@
         <qpid.version>1.16.0</qpid.version>
       </properties>
     </profile>
+    <!-- ActiveMQ Classic: its broker, its client, and the Spring that reads activemq.xml. -->
+    <profile>
+      <id>classic</id>
+      <dependencies>
+        <dependency>
+          <groupId>org.apache.activemq</groupId>
+          <artifactId>activemq-spring</artifactId>
+          <version>6.1.7</version>
+        </dependency>
+        <dependency>
+          <groupId>org.springframework</groupId>
+          <artifactId>spring-context</artifactId>
+          <version>6.2.15</version>
+        </dependency>
+      </dependencies>
+    </profile>
   </profiles>
 
   <dependencies>

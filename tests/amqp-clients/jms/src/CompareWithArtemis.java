@@ -1,3 +1,4 @@
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
@@ -22,7 +23,7 @@ final class CompareWithArtemis {
             error.printStackTrace();
             System.exit(1);
         });
-        String artemis = Artemis.start();
+        String artemis = new Artemis(Path.of("artemis.xml")).url();
         ExecutorService threads = Executors.newFixedThreadPool(PROGRAMS_AT_ONCE);
         List<Future<Boolean>> programs = new ArrayList<>();
         for (String range : arguments[0].split(",")) {
