@@ -58,10 +58,14 @@ class Cluster(launcher.Cluster):
     def origins(self) -> dict[str, str]:
         return {n.name: n.ready["console_url"].removesuffix("/console/") for n in self.nodes}
 
-    def run(self, *arguments: str, stdin: bytes = b"") -> str:
-        done = subprocess.run(
+    def attempt(self, *arguments: str, stdin: bytes = b"") -> subprocess.CompletedProcess[bytes]:
+        """Runs a command that may fail."""
+        return subprocess.run(
             [BINARY, *arguments], env=self._env, input=stdin, capture_output=True, timeout=600
         )
+
+    def run(self, *arguments: str, stdin: bytes = b"") -> str:
+        done = self.attempt(*arguments, stdin=stdin)
         no_message = 4
         assert done.returncode in (0, no_message), (arguments, done.stdout[-2000:], done.stderr)
         return done.stdout.decode(errors="replace")

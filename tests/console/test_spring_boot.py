@@ -4,6 +4,7 @@ import re
 import shlex
 import shutil
 import subprocess
+import textwrap
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from os import environ, pathsep
@@ -28,13 +29,13 @@ def running(command: list[str], **options: Any) -> Iterator[subprocess.Popen[byt
             process.kill()
 
 
-def test_a_poison_order_is_retried_from_the_console(browser: Browser, tmp_path: Path) -> None:
+def test_poison_orders_are_retried_and_corrected(browser: Browser, tmp_path: Path) -> None:
     if not shutil.which("mvn"):
         unavailable("Spring Boot example", "mvn is not on PATH")
     folder = tmp_path / "example"
     shutil.copytree(EXAMPLE, folder, ignore=shutil.ignore_patterns("target"))
     readme = (folder / "README.md").read_text()
-    build, start, order, fix, collect = re.findall(r"```sh\n(.*?)```", readme, re.DOTALL)
+    build, start, order, fix, collect, correct = re.findall(r"```sh\n(.*?)```", readme, re.DOTALL)
     (tmp_path / "ferrymq").symlink_to(environ["FERRYMQ_BIN"])
     env = environment(tmp_path) | {"PATH": f"{tmp_path}{pathsep}{environ['PATH']}"}
     # A short-lived JVM spends less CPU time with these.
@@ -54,15 +55,29 @@ def test_a_poison_order_is_retried_from_the_console(browser: Browser, tmp_path: 
         with running(shlex.split(start), cwd=folder, env=env, stdout=output, stderr=output):
             wait_until(lambda: "Started OrdersApplication" in log.read_text(), True)
             assert shell(order).endswith("shipped kettle")
-            assert shell("ferrymq browse SHOP.ORDERS.BACKOUT --lines") == "teapot\n"
+            assert shell("ferrymq browse SHOP.BACKOUT --lines") == "teapot\n"
             shell(fix)
             with new_context(browser) as context:
                 page = context.new_page()
                 page.goto(node.ready["console_url"])
                 follow(page, "Dead letters")
                 press(row(page, "SHOP.ORDERS"), "Retry")
-                press(page, "Retry 1 message from SHOP.ORDERS.BACKOUT")
+                press(page, "Retry 1 message from SHOP.BACKOUT")
                 reaches(page, "done")
             assert shell(collect) == "shipped teapot"
+            # The listener must pass over this dead letter of another queue.
+            shell("ferrymq put SHOP.SHIPMENTS parcel --property substitute=kettle")
+            shell("ferrymq get SHOP.SHIPMENTS --rollback --wait 1m\n" * 3)
+            assert shell(correct).endswith("shipped toaster")
+            assert shell("ferrymq browse SHOP.BACKOUT --lines") == "parcel\n"
     attempts = re.findall(r"Order for (\w+), attempt (\d+)", log.read_text())
-    assert attempts == [*(("teapot", n) for n in "123"), ("kettle", "1"), ("teapot", "1")]
+    retried = [*(("teapot", n) for n in "123"), ("kettle", "1"), ("teapot", "1")]
+    corrected = [*(("grill", n) for n in "123"), ("toaster", "1")]
+    assert attempts == retried + corrected
+
+
+def test_the_manual_shows_the_dead_letter_listener() -> None:
+    manual = (EXAMPLE / "../../docs/dead-letters.md").read_text()
+    [shown] = re.findall(r"```java\n(.*?)```", manual, re.DOTALL)
+    source = (EXAMPLE / "src/main/java/example/DeadLetterListener.java").read_text()
+    assert textwrap.indent(shown, "    ") in source
