@@ -467,7 +467,12 @@ impl GetHandler<'_> {
             step.reply(id, after, Ok(Reply::Got(got)));
             return None;
         };
+        let announced = self.queues.announced();
         let (after, got) = self.deliver(step, &p, found, &entry);
+        // The next message of its key is within reach now, and the walk may have passed its place.
+        for place in self.queues.announced_since(announced, queue) {
+            p.note(place);
+        }
         p.after = p.after.max(after);
         let properties = got.message.descriptor.properties.length() as u64;
         p.taken_bytes = p

@@ -190,6 +190,21 @@ impl Queues {
         Some(result)
     }
 
+    /// How many messages have become available without the waiting gets having heard of them.
+    pub(crate) fn announced(&self) -> usize {
+        self.woken.len()
+    }
+
+    /// Those of `queue` behind the first `count`, for a get that is running and so is not told.
+    pub(crate) fn announced_since(
+        &self,
+        count: usize,
+        queue: ObjectId,
+    ) -> impl Iterator<Item = Key> {
+        let later = self.woken.iter().skip(count);
+        later.filter(move |it| it.queue == queue).map(|it| it.key)
+    }
+
     /// Records who has just locked a message, if that holder may get more of its key.
     pub(crate) fn claim_key(&mut self, queue: ObjectId, sequence: Sequence, holder: Holder) {
         if holder.style == Style::Prefetches {

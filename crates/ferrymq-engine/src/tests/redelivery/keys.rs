@@ -147,6 +147,42 @@ fn a_get_by_id_passes_an_abandoned_message_but_waits_for_one_in_use() {
 }
 
 #[test]
+fn regression_a_selector_does_not_change_the_order_of_a_batch() {
+    for (syncpoint, expected) in [(None, "a1 a2 b1"), (Some(unit(1)), "a1")] {
+        let mut w = ordered("");
+        jms(&mut w, 1, false);
+        let selector = ferrymq_selector::Selector::parse("JMSXGroupID <> 'c'").unwrap();
+        let open = Request::Open {
+            selector: Some(selector.into()),
+            name: ObjectName::local(queue_name("A")),
+            options: SHARED,
+            dynamic_name: None,
+        };
+        let Ok(Reply::Opened(opened)) = w.answer(C1, open).1 else {
+            panic!("not opened")
+        };
+        let waiting = Get {
+            many: Some(Many {
+                messages_max: 100,
+                bytes_max: u64::MAX,
+            }),
+            wait_until: w.until(60 * SECOND),
+            syncpoint,
+            source: crate::Source::Handle(opened.handle),
+            ..get("A")
+        };
+        // Its walk reaches the end of the queue, and stays there between its requests.
+        let request = w.ask(C1, Request::Get(waiting.clone()));
+        for text in ["z0", "a1", "a2", "c1", "b1"] {
+            w.put(keyed("A", text));
+        }
+        assert_eq!(texts(&w, request), "z0");
+        let request = w.ask(C1, Request::Get(waiting));
+        assert_eq!(texts(&w, request), expected);
+    }
+}
+
+#[test]
 fn a_selector_examines_no_blocked_message() {
     let mut w = ordered(&"a ".repeat(50));
     let selector = Some(ferrymq_selector::Selector::parse("x = 1").unwrap().into());
