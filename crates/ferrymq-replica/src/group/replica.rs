@@ -102,16 +102,20 @@ impl Replica {
         let local = Arc::new(local);
         let store = &local.store;
         let incoming = Incoming::new(store.incoming_dir());
-        let network = Network(Arc::clone(&local));
-        let raft = Raft::new(
-            store.replica_id(),
-            Arc::new(config),
-            network,
-            store.log(),
-            store.machine(),
-        );
+        let config = Arc::new(config);
+        let start = || {
+            let (config, network) = (Arc::clone(&config), Network(Arc::clone(&local)));
+            Raft::new(
+                store.replica_id(),
+                config,
+                network,
+                store.log(),
+                store.machine(),
+            )
+        };
+        let raft = store.start_despite_purges(start).await;
         Ok(Self(Arc::new(Inner {
-            raft: raft.await.map_err(ReplicaError::start)?,
+            raft: raft.map_err(ReplicaError::start)?,
             incoming: Arc::new(incoming.into()),
             wanted: Mutex::new(local.config.wanted.iter().copied().collect()),
             electable: AtomicBool::new(true),

@@ -321,6 +321,22 @@ impl ReplicaStore {
         *lock(&self.shared.vote)
     }
 
+    /// Repeats a start of Raft that failed while the store purged entries, as it does when idle. Raft reads the bounds of the log
+    /// once, and then expects every entry between them. Nothing is appended meanwhile, so the purges end.
+    pub(crate) async fn start_despite_purges<T, E, F>(&self, start: impl Fn() -> F) -> Result<T, E>
+    where
+        F: Future<Output = Result<T, E>>,
+    {
+        let purged = || self.shared.log.index().purged();
+        loop {
+            let before = purged();
+            let result = start().await;
+            if result.is_ok() || purged() == before {
+                return result;
+            }
+        }
+    }
+
     /// Whether the log has the entry, or has purged its index.
     pub(crate) fn has_entry(&self, id: LogId) -> bool {
         self.shared.log.index().has(id)

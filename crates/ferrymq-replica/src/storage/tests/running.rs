@@ -233,3 +233,33 @@ async fn a_backup_is_a_single_copy_store() {
     assert_eq!(messages(&restored.reader()), 4);
     assert!(restored.state().epoch.get() > 50);
 }
+
+#[tokio::test]
+async fn regression_a_start_is_repeated_only_after_a_purge() {
+    let directory = tempdir().unwrap();
+    let store = open(directory.path());
+    commit_puts(&store, 4, 800).await;
+    let read_first = || async {
+        let purged = store
+            .log()
+            .get_log_state()
+            .await
+            .unwrap()
+            .last_purged_log_id;
+        let first = purged.map_or(0, |id| id.index + 1);
+        store
+            .shared
+            .log
+            .index()
+            .purge(Some(LogId::new_term_index(1, 1)));
+        let entries = store
+            .log()
+            .try_get_log_entries(first..=first)
+            .await
+            .unwrap();
+        entries.first().map(|entry| entry.log_id.index).ok_or(first)
+    };
+    assert_eq!(store.start_despite_purges(read_first).await, Ok(2));
+    let fail = || async { Err::<(), _>("damaged") };
+    assert_eq!(store.start_despite_purges(fail).await, Err("damaged"));
+}
