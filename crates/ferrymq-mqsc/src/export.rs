@@ -212,16 +212,35 @@ pub fn definitions(queue_manager: &QueueManager) -> Vec<Definition> {
     all
 }
 
+/// The attributes that release 0.2.0 does not know, with their defaults. Its `config diff` and `config apply` parse the export.
+const NEWER_ATTRIBUTES: [(&str, &str); 3] = [
+    ("ORDERACT", "CONTINUE"),
+    ("ORDERKEY", ""),
+    ("SUBDLQ", "SUB"),
+];
+
+/// Those that have their default in every definition.
+fn unused_attributes(all: &[Definition]) -> Vec<&'static str> {
+    let is_unused = |(keyword, default): &(&str, &str)| {
+        let mut values = all.iter().filter_map(|it| it.attributes.get(keyword));
+        values.all(|value| value.as_str().map(str::trim) == Some(*default))
+    };
+    let unused = NEWER_ATTRIBUTES.into_iter().filter(is_unused);
+    unused.map(|(keyword, _)| keyword).collect()
+}
+
 /// Every definition, a command each. Applied to a queue manager that has nothing else, it exports the same lines.
 ///
 /// Every attribute is named, so that it does not matter what the default objects say where it is applied. What cannot be set, such as
-/// `ALTDATE`, is not there, and neither are dynamic queues and passwords.
+/// `ALTDATE`, is not there, and neither are dynamic queues and passwords. An attribute that release 0.2.0 lacks is named once a definition uses it.
 ///
 /// Source: IBM MQ, `dmpmqcfg`: one attribute a line, three blanks in, ` +` at its end.
 #[must_use]
 pub fn export(queue_manager: &QueueManager) -> Vec<String> {
     let mut lines = Vec::new();
-    for definition in definitions(queue_manager) {
+    let all = definitions(queue_manager);
+    let unused = unused_attributes(&all);
+    for definition in all {
         let end = match &definition.subject {
             Subject::QueueManager => "FORCE".to_owned(),
             Subject::Object {
@@ -238,7 +257,7 @@ pub fn export(queue_manager: &QueueManager) -> Vec<String> {
         for (keyword, value) in definition
             .attributes
             .iter()
-            .filter(|(k, _)| *k != "CHLTYPE")
+            .filter(|(k, _)| *k != "CHLTYPE" && !unused.contains(k))
         {
             push_continued(&mut lines, &format!("  {} ", Attribute(keyword, value)));
         }

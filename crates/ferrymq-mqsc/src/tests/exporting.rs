@@ -84,3 +84,21 @@ DEFINE QALIAS('A') +
     );
     assert_eq!(exported[0], "ALTER QMGR +");
 }
+
+#[test]
+fn regression_an_export_names_newer_attributes_only_once_they_are_used() {
+    let keywords = ["ORDERACT(", "ORDERKEY(", "SUBDLQ("];
+    let mut rehearsal = crate::Rehearsal::of_export(&export(Bench::new().qm1())).unwrap();
+    let plain = export(rehearsal.queue_manager()).join("\n");
+    assert!(!keywords.iter().any(|keyword| plain.contains(keyword)));
+
+    let script = [
+        "ALTER QMGR SUBDLQ(TOPIC)",
+        "DEFINE QLOCAL(PLAIN)",
+        "DEFINE QLOCAL(A) ORDERKEY('k') ORDERACT(HOLD)",
+    ];
+    rehearsal = crate::Rehearsal::of_export(&script.map(str::to_owned)).unwrap();
+    let used = export(rehearsal.queue_manager()).join("\n");
+    assert!(keywords.iter().all(|keyword| used.contains(keyword)));
+    assert!(used.contains("ORDERACT(CONTINUE)"));
+}
