@@ -22,7 +22,7 @@ final class CompareImports {
         report = node.report();
         FutureTask<Map<Probe, ProbeRun.Outcome>> reference = new FutureTask<>(() -> ProbeRun.all(broker, probes));
         new Thread(reference).start();
-        ours = ProbeRun.all(node, probes);
+        ours = Map.copyOf(ProbeRun.all(node, probes));
         theirs = reference.get();
     }
 
@@ -55,7 +55,7 @@ final class CompareImports {
         try (Broker broker = isArtemis ? new Artemis(file) : new Classic(file); ImportedNode node = new ImportedNode(product, file)) {
             CompareImports comparison = new CompareImports(node, broker, probes.values());
             for (int round = 1; round < ROUNDS && node.report().hasNoRefusal() && !comparison.unexplained().isEmpty(); round++) {
-                comparison.repeat(node, broker);
+                comparison.repeat(broker);
             }
             probes.values().forEach(probe -> System.out.println(product + " " + seed + " " + comparison.describe(probe)));
             boolean agrees = node.report().hasNoRefusal() && comparison.unexplained().isEmpty();
@@ -68,18 +68,10 @@ final class CompareImports {
         }
     }
 
-    /**
-     * The other brokers' counters lag, so their results vary. The node's results stand, with one exception: on a busy machine a delay can end before the
-     * consumer asks for the good message, which then has no chance to pass.
-     */
-    private void repeat(ImportedNode node, Broker broker) throws Exception {
+    /** The other brokers' counters lag, so their results vary. The node runs each probe once. */
+    private void repeat(Broker broker) throws Exception {
         unexplained().forEach(probe -> System.out.println("Repeating " + describe(probe)));
         theirs.putAll(ProbeRun.all(broker, unexplained()));
-        List<Probe> late = unexplained().stream().filter(probe -> theirs.get(probe).isPassed() && !ours.get(probe).isPassed()).toList();
-        if (!late.isEmpty()) {
-            ProbeRun.all(node, late).forEach((probe, again) ->
-                    ours.compute(probe, (key, first) -> new ProbeRun.Outcome(first.attempts(), again.isPassed(), first.queues())));
-        }
     }
 
     private List<Probe> unexplained() {

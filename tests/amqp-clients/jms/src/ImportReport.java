@@ -56,7 +56,7 @@ final class ImportReport {
     }
 
     private Optional<String> find(Probe probe, String keyword, String subject, Predicate<String> explains) {
-        String name = "." + (probe.kind() == Probe.Kind.QUEUE ? "" : "SYSTEM.TOPIC.") + probe.name();
+        String name = "." + probe.policyName();
         // The most specific pattern comes last.
         return commands.stream().filter(command -> command.group(2).contains(keyword) && name.matches(regex(command.group(1))))
                 .reduce((earlier, later) -> later).stream().flatMap(command -> command.group(3).lines()).map(String::strip)

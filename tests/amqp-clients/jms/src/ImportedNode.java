@@ -13,6 +13,7 @@ import java.util.regex.Pattern;
 /** The node under test, with an imported configuration until it is closed. */
 final class ImportedNode implements Broker {
     private static final Pattern STATUS = Pattern.compile("\\sQUEUE\\((.*?)\\).*?CURDEPTH\\((\\d+)\\)", Pattern.DOTALL);
+    private static final Pattern ANY_DELAY = Pattern.compile("\\sDELAYS\\([^)]*[1-9]");
 
     private final ImportReport report;
 
@@ -61,6 +62,12 @@ final class ImportedNode implements Broker {
             commands.add("ALTER QMGR SUBDLQ(SUB)");
         }
         Node.mqsc(commands.toArray(String[]::new));
+    }
+
+    /** Whether the probe's policy delays a failed message and delivers others meanwhile. */
+    static boolean letsOthersPass(Probe probe) throws Exception {
+        String policy = Node.mqsc("DISPLAY REDELIVERY('*') EFFECTIVE('" + probe.policyName() + "')");
+        return policy.contains("ORDER(RELAXED)") && ANY_DELAY.matcher(policy).find();
     }
 
     private static List<MatchResult> queuesInUse() throws Exception {

@@ -9,6 +9,11 @@ record Probe(String name, Kind kind, boolean persistent, boolean clientRedeliver
 
     enum Kind { QUEUE, DURABLE, NON_DURABLE }
 
+    /** The name that the node's policies match. */
+    String policyName() {
+        return (kind == Kind.QUEUE ? "" : "SYSTEM.TOPIC.") + name;
+    }
+
     /** Few words, so that patterns overlap. Artemis ranks patterns by their length. */
     static String word(Dice dice) {
         return dice.of("eu", "pay", "prices", "order-events", "notifications_and_mail");

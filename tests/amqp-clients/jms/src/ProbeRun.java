@@ -12,6 +12,7 @@ import jakarta.jms.Topic;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.FutureTask;
@@ -22,6 +23,8 @@ import java.util.concurrent.atomic.AtomicInteger;
 final class ProbeRun {
     /** The consumer commits this attempt, which ends a redelivery without limit. Classic makes up to 22 with a generated limit. */
     static final int ENDLESS = 24;
+    /** Less than every generated delay, with its jitter. */
+    private static final long SHORTEST_DELAY = TimeUnit.MILLISECONDS.toNanos(750);
     private static final AtomicInteger RUNS = new AtomicInteger();
 
     private final String id = "run" + RUNS.incrementAndGet();
@@ -30,12 +33,19 @@ final class ProbeRun {
     private final Destination destination;
     private final MessageConsumer consumer;
     private final FutureTask<Outcome> outcome = new FutureTask<>(this::consume);
+    private final boolean isNode;
     private volatile boolean hasGoodMessage;
+    private boolean hasAskedInTime;
 
-    /** How often the bad message arrived, whether the good one passed it, and the queues that have it in the end. */
-    record Outcome(int attempts, boolean isPassed, Set<String> queues) {}
+    /**
+     * How often the bad message arrived, whether the good one passed it, and the queues that have it in the end.
+     *
+     * @param isLate the node's consumer was so slow that the good message had no chance to pass, so `isPassed` comes from the effective policy
+     */
+    record Outcome(int attempts, boolean isPassed, boolean isLate, Set<String> queues) {}
 
-    private ProbeRun(Probe probe, Connection connection) throws JMSException {
+    private ProbeRun(Probe probe, Connection connection, boolean isNode) throws JMSException {
+        this.isNode = isNode;
         this.probe = probe;
         session = connection.createSession(true, Session.SESSION_TRANSACTED);
         destination = probe.kind() == Probe.Kind.QUEUE ? session.createQueue(probe.name()) : session.createTopic(probe.name());
@@ -48,7 +58,7 @@ final class ProbeRun {
         Map<String, ProbeRun> runs = new HashMap<>();
         try (Connection stock = connect(broker, true); Connection passive = connect(broker, false)) {
             for (Probe probe : probes) {
-                ProbeRun run = new ProbeRun(probe, probe.clientRedelivers() ? stock : passive);
+                ProbeRun run = new ProbeRun(probe, probe.clientRedelivers() ? stock : passive, broker instanceof ImportedNode);
                 runs.put(run.id, run);
             }
             send(stock, runs.values(), "bad", "good");
@@ -94,20 +104,22 @@ final class ProbeRun {
         }
     }
 
-    private Outcome consume() throws JMSException {
+    private Outcome consume() throws Exception {
         int attempts = 0;
         boolean isPassed = false;
         String role;
+        Optional<Message> next = Optional.empty();
         do {
-            Message message = consumer.receive();
+            Message message = next.isPresent() ? next.get() : consumer.receive();
             role = id.equals(message.getStringProperty(Probe.ID)) ? message.getJMSType() : "of an earlier run";
             boolean isBad = "bad".equals(role);
             attempts += isBad ? 1 : 0;
             isPassed |= isBad && hasGoodMessage;
             hasGoodMessage |= "good".equals(role);
             if (isBad && attempts < ENDLESS) {
-                session.rollback();
+                next = rollBack();
             } else {
+                next = Optional.empty();
                 session.commit();
             }
         } while (!"end".equals(role));
@@ -115,6 +127,19 @@ final class ProbeRun {
         if (probe.kind() == Probe.Kind.DURABLE) {
             session.unsubscribe(id);
         }
-        return new Outcome(attempts, isPassed, new TreeSet<>());
+        boolean isLate = isNode && attempts > 1 && !isPassed && !hasAskedInTime;
+        return new Outcome(attempts, isLate ? ImportedNode.letsOthersPass(probe) : isPassed, isLate, new TreeSet<>());
+    }
+
+    /** Returns the message that the node has ready at once. If there is none, or the bad one is back before any delay can end, the order is certain. */
+    private Optional<Message> rollBack() throws JMSException {
+        long start = System.nanoTime();
+        session.rollback();
+        if (!isNode || hasGoodMessage || hasAskedInTime) {
+            return Optional.empty();
+        }
+        Message next = consumer.receiveNoWait();
+        hasAskedInTime = next == null || "bad".equals(next.getJMSType()) && System.nanoTime() - start < SHORTEST_DELAY;
+        return Optional.ofNullable(next);
     }
 }
