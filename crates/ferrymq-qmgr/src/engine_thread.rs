@@ -649,8 +649,9 @@ impl EngineThread {
 
     /// Tells sessions of their answers: once for all that left together.
     fn wake_sessions(&mut self) {
-        for answers in self.to_wake.drain(..) {
-            answers.wake();
+        if !self.to_wake.is_empty() {
+            let sessions = self.to_wake.drain(..);
+            self.polling.wake(|| sessions.for_each(|it| it.wake()));
         }
     }
 
@@ -675,6 +676,12 @@ impl EngineThread {
         let Commit::Local(local) = commit else {
             return Ok(None);
         };
+        if self.polling.is_borrower() && local.polls_before_sync() {
+            self.polling.run_ready_tasks();
+            if let Ok(job) = self.jobs.try_recv() {
+                return Ok(Some(job));
+            }
+        }
         if let Some(deadline) = local.sync_deadline()
             && let Some(job) = sync_delay::job_before(&mut self.jobs, deadline, &mut self.polling)
         {

@@ -92,6 +92,11 @@ impl LocalCommit {
         self.last_sync > FAST_SYNC_MAX
     }
 
+    /// True once before each sync: requests that have reached the sockets meanwhile should share it.
+    pub(super) fn polls_before_sync(&mut self) -> bool {
+        self.wants_sync() && self.delay.take_poll()
+    }
+
     /// Until when the next sync should wait for more requests, if it should.
     pub(super) fn sync_deadline(&mut self) -> Option<std::time::Instant> {
         self.wants_sync()

@@ -124,6 +124,23 @@ impl Polling {
         }
     }
 
+    /// Calls `wake`. A borrower does so inside the runtime, because each task that is woken from outside costs a system call.
+    pub(super) fn wake(&mut self, wake: impl FnOnce()) {
+        if self.is_borrower {
+            self.block_on(async { wake() });
+        } else {
+            wake();
+        }
+    }
+
+    /// Lets a borrower's runtime poll the sockets, and then run the tasks that have input.
+    pub(super) fn run_ready_tasks(&mut self) {
+        self.block_on(async {
+            tokio::task::yield_now().await;
+            tokio::task::yield_now().await;
+        });
+    }
+
     /// Waits for `future`. A borrower runs the node's tasks meanwhile.
     pub(super) fn block_on<F: Future>(&mut self, future: F) -> F::Output {
         let Some(network) = self.network.as_ref().filter(|_| self.is_borrower) else {

@@ -24,6 +24,8 @@ const BACKOFF_MAX: u32 = 255;
 pub(super) struct SyncDelay {
     /// The next sync covers more than removals.
     is_urgent: bool,
+    /// The network has been polled for requests that could share the next sync.
+    has_polled: bool,
     deadline: Option<Instant>,
     length: Duration,
     backoff: u32,
@@ -44,7 +46,13 @@ impl SyncDelay {
         Some(*self.deadline.get_or_insert(now + self.length)).filter(|at| now < *at)
     }
 
+    /// One poll for each sync, so that a stream of requests cannot postpone it.
+    pub(super) const fn take_poll(&mut self) -> bool {
+        !std::mem::replace(&mut self.has_polled, true)
+    }
+
     pub(super) fn sync_begins(&mut self) {
+        self.has_polled = false;
         match (self.deadline.take(), std::mem::take(&mut self.is_urgent)) {
             (Some(_), true) => self.backoff /= 2,
             (Some(_), false) => {
@@ -149,6 +157,15 @@ mod tests {
                 round(&mut delay, true),
                 Some(Duration::from_micros(expected))
             );
+        }
+    }
+
+    #[test]
+    fn the_network_is_polled_once_before_each_sync() {
+        let mut delay = SyncDelay::default();
+        for _ in 0..2 {
+            assert_eq!([delay.take_poll(), delay.take_poll()], [true, false]);
+            delay.sync_begins();
         }
     }
 
