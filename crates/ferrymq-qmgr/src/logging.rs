@@ -32,7 +32,13 @@ pub fn init(config: &LogConfig, node: &str) -> bool {
     let default = format!("warn,ferrymq={level},{}", raft_log_filter());
     let filter = EnvFilter::try_from_default_env()
         .unwrap_or_else(|_| EnvFilter::new(default))
-        .add_directive(tracing_subscriber::filter::LevelFilter::ERROR.into());
+        .add_directive(tracing_subscriber::filter::LevelFilter::ERROR.into())
+        // h2 warns of each answer to a ping that the transport has inserted.
+        .add_directive(
+            "h2::proto::ping_pong=error"
+                .parse()
+                .expect("a valid directive"),
+        );
     tracing_subscriber::fmt()
         .with_writer(|| buffer::LogWriter)
         .log_internal_errors(false)

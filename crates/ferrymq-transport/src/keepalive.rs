@@ -2,8 +2,10 @@
 //!
 //! hyper sends the pings, but would also end a connection whose ping only waits behind a long message. So its timeout is off, and this
 //! layer judges the silence. A sender cannot see through a proxy's buffer, so an end that receives data and has nothing to say sends
-//! receipts.
+//! receipts. A client announces that with a first receipt, which the server answers. For any other peer, a node puts pings between
+//! its data, and allows the time that the data before the next ping may need.
 
+mod backlog;
 mod frames;
 mod meter;
 
@@ -21,7 +23,8 @@ use tokio::time::{Instant, Sleep, sleep_until};
 use crate::activity::Activity;
 use crate::limits::{CLIENT_KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT, ServerLimits};
 use crate::peer::PeerInfo;
-use frames::{Frames, RECEIPT};
+use backlog::Backlog;
+use frames::{EXTRA_PING, Frames, RECEIPT};
 pub(crate) use meter::{Meter, Metered};
 
 /// hyper's own ping timeout, which cannot be switched off.
@@ -36,6 +39,14 @@ pub(crate) const DATA_BYTES_MIN: usize = 512;
 /// Holds two hours of receipts.
 const READ_AHEAD_BYTES_MAX: usize = 256 * 1024;
 
+/// How the peer shows that a long transfer is arriving.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Proof {
+    Receipts,
+    /// It has sent no receipt so far.
+    Pongs,
+}
+
 pub(crate) struct Keepalive<S> {
     stream: S,
     meter: Arc<Meter>,
@@ -47,14 +58,17 @@ pub(crate) struct Keepalive<S> {
     incoming: Frames,
     outgoing: Frames,
     heard_at: Instant,
-    unanswered_pings: usize,
+    backlog: Backlog,
+    proof: Proof,
+    /// The first receipt, until it can be sent.
+    announcement: Option<&'static [u8]>,
     is_blocked: bool,
     /// Since when the peer owes an answer to a ping, or room for a write. A pause of this process alone is not its fault.
     waiting_since: Option<Instant>,
     timer: Option<Pin<Box<Sleep>>>,
     /// The bytes received since the last write, and when they reached [`DATA_BYTES_MIN`].
     unacknowledged: (usize, Option<Instant>),
-    /// The rest of a receipt.
+    /// The rest of an inserted frame.
     unsent: &'static [u8],
     read_ahead: BytesMut,
     is_shut_down: bool,
@@ -82,7 +96,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Keepalive<S> {
             incoming: Frames::default(),
             outgoing: Frames::of_client(),
             heard_at: Instant::now(),
-            unanswered_pings: 0,
+            backlog: Backlog::default(),
+            proof: Proof::Receipts,
+            announcement: Some(RECEIPT),
             is_blocked: false,
             waiting_since: None,
             timer: None,
@@ -101,11 +117,17 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Keepalive<S> {
             ping_timeout: limits.keepalive_timeout,
             incoming: Frames::of_client(),
             outgoing: Frames::default(),
+            proof: Proof::Pongs,
+            announcement: None,
             ..Self::client(stream, Arc::clone(&peer.meter), None)
         }
     }
 
+    /// A node names its peer, which may be of a release without receipts. An application keeps exactly the timeout that it chose.
     pub(crate) fn logged_as(mut self, peer: Option<PeerInfo>) -> Self {
+        if peer.is_some() {
+            self.proof = Proof::Pongs;
+        }
         self.logged_as = peer;
         self
     }
@@ -123,8 +145,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Keepalive<S> {
         let polled = Pin::new(&mut self.stream).poll_read(cx, buf)?;
         let seen = self.incoming.advance(&buf.filled()[before..]);
         if seen.pongs > 0 {
-            self.unanswered_pings = self.unanswered_pings.saturating_sub(seen.pongs);
+            self.backlog.answered(seen.pongs);
             self.waiting_since = None;
+        }
+        if seen.has_receipt && self.proof == Proof::Pongs {
+            (self.proof, self.announcement) = (Proof::Receipts, Some(RECEIPT));
         }
         let (received, has_drained) = self.meter.take();
         let has_progress = seen.has_progress || has_drained || received >= DATA_BYTES_MIN;
@@ -155,7 +180,20 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Keepalive<S> {
         }
     }
 
-    fn finish_receipt(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+    /// Writes the receipt or ping that is due.
+    fn insert_frame(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if self.unsent.is_empty()
+            && self.incoming.is_http2()
+            && self.outgoing.is_at_boundary()
+            && !self.is_shut_down
+        {
+            if let Some(receipt) = self.announcement.take() {
+                self.unsent = receipt;
+            } else if self.proof == Proof::Pongs && self.backlog.needs_ping() {
+                self.backlog.wrote(0, 1);
+                self.unsent = EXTRA_PING;
+            }
+        }
         while !self.unsent.is_empty() {
             match ready!(Pin::new(&mut self.stream).poll_write(cx, self.unsent))? {
                 0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
@@ -166,12 +204,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Keepalive<S> {
     }
 
     fn flush(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        ready!(self.finish_receipt(cx))?;
+        ready!(self.insert_frame(cx))?;
         Pin::new(&mut self.stream).poll_flush(cx)
     }
 
     fn write(&mut self, cx: &mut Context<'_>, bufs: &[io::IoSlice<'_>]) -> Poll<io::Result<usize>> {
-        ready!(self.finish_receipt(cx))?;
+        ready!(self.insert_frame(cx))?;
         let stream = Pin::new(&mut self.stream);
         let written = ready!(match bufs {
             [only] => stream.poll_write(cx, only),
@@ -180,7 +218,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Keepalive<S> {
         let mut left = written;
         for buf in bufs {
             let part = &buf[..left.min(buf.len())];
-            self.unanswered_pings += self.outgoing.advance(part).pings;
+            let pings = self.outgoing.advance(part).pings;
+            // The bytes of HTTP/1.1 can look like pings.
+            if self.incoming.is_http2() {
+                self.backlog.wrote(part.len(), pings);
+            }
             left -= part.len();
         }
         self.unacknowledged = (0, None);
@@ -222,13 +264,19 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Keepalive<S> {
     }
 
     fn deadline(&mut self) -> Option<Instant> {
-        if !(self.incoming.is_http2() && (self.is_blocked || self.unanswered_pings > 0)) {
+        if !(self.incoming.is_http2() && (self.is_blocked || self.backlog.awaits_answer())) {
             self.waiting_since = None;
             return None;
         }
         let since = *self.waiting_since.get_or_insert_with(Instant::now);
         let ping_due = self.heard_at.checked_add(self.ping_interval)?;
-        since.max(ping_due).checked_add(self.ping_timeout)
+        let transfer = match self.proof {
+            Proof::Receipts => Duration::ZERO,
+            Proof::Pongs => self.backlog.transfer_time(),
+        };
+        since
+            .max(ping_due)
+            .checked_add(self.ping_timeout.saturating_add(transfer))
     }
 
     fn watch(&mut self, cx: &mut Context<'_>) -> io::Result<()> {

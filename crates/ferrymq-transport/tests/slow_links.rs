@@ -4,6 +4,7 @@
 mod common;
 
 use std::convert::Infallible;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -21,6 +22,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
 use tonic::body::Body;
 use tonic::codegen::BoxFuture;
+use tonic::transport::Channel;
 use tower::{BoxError, ServiceExt as _};
 
 const SILENCE_MAX: Duration = Duration::from_secs(5);
@@ -79,22 +81,18 @@ async fn carry(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, link: Link) -> s
     tokio::io::copy(&mut from, &mut to).await.map(drop)
 }
 
-async fn connect(up: Link, down: Link) -> (Connection, ListenerHandle) {
-    let site = Site::new("CN=Test CA");
+/// Returns the address of the proxy.
+async fn serve(security: ListenerSecurity, up: Link, down: Link) -> (SocketAddr, ListenerHandle) {
     let limits = ServerLimits {
         keepalive_interval: SILENCE_MAX / 4,
         keepalive_timeout: SILENCE_MAX / 4 * 3,
         ..ServerLimits::default()
     };
-    let tls = TlsReloader::load(site.server_files(), ClientVerification::Optional).unwrap();
-    let (security, any) = (
-        ListenerSecurity::Tls(Arc::new(tls)),
-        ([127, 0, 0, 1], 0).into(),
-    );
+    let any = ([127, 0, 0, 1], 0).into();
     let listener = Listener::bind(any, security, limits.clone()).unwrap();
     let server = listener.start(listener_server(&limits).add_service(Echo));
     let proxy = TcpListener::bind(any).await.unwrap();
-    let (target, address) = (proxy.local_addr().unwrap().into(), server.local_addr());
+    let (target, address) = (proxy.local_addr().unwrap(), server.local_addr());
     tokio::spawn(async move {
         let client = proxy.accept().await.unwrap().0.into_split();
         let server = TcpStream::connect(address).await.unwrap().into_split();
@@ -103,15 +101,23 @@ async fn connect(up: Link, down: Link) -> (Connection, ListenerHandle) {
             carry(server.0, client.1, down)
         )
     });
+    (target, server)
+}
+
+async fn connect(up: Link, down: Link) -> (Connection, ListenerHandle) {
+    let site = Site::new("CN=Test CA");
+    let tls = TlsReloader::load(site.server_files(), ClientVerification::Optional).unwrap();
+    let (proxy, server) = serve(ListenerSecurity::Tls(Arc::new(tls)), up, down).await;
+    let target = proxy.into();
     let tls = site.client_tls(None, ServerRule::HostName);
     let opening = Connection::open(&target, Some(&tls), LONG, Some(SILENCE_MAX));
     (Box::pin(opening).await.unwrap(), server)
 }
 
-async fn echo(connection: &Connection, length: usize) -> Result<(), BoxError> {
+async fn echo(channel: Channel, length: usize) -> Result<(), BoxError> {
     let sent = Bytes::from(b"0123456789".repeat(length / 10));
     let request = http::Request::post("/echo/call").body(Body::new(Full::new(sent.clone())))?;
-    let response = connection.channel().oneshot(request).await?;
+    let response = channel.oneshot(request).await?;
     assert!(response.into_body().collect().await?.to_bytes() == sent);
     Ok(())
 }
@@ -131,9 +137,9 @@ async fn no_timer_ends_a_slow_transfer() {
     in_both_directions(Link::Slow, async |up, down, length| {
         let activity = Activity::default();
         let (connection, _server) = activity.clone().watch(connect(up, down)).await;
-        let call = activity.timeout(SILENCE_MAX, echo(&connection, length));
+        let call = activity.timeout(SILENCE_MAX, echo(connection.channel(), length));
         call.await.expect("progress is seen").unwrap();
-        echo(&connection, 10).await.unwrap();
+        echo(connection.channel(), 10).await.unwrap();
     })
     .await;
 }
@@ -143,7 +149,7 @@ async fn both_ends_give_up_a_link_that_dies_during_a_transfer() {
     in_both_directions(Link::Dying, async |up, down, length| {
         let (connection, server) = connect(up, down).await;
         let ended = async {
-            echo(&connection, length).await.unwrap_err();
+            echo(connection.channel(), length).await.unwrap_err();
             while server.stats().open() > 0 {
                 sleep(Duration::from_millis(50)).await;
             }
@@ -159,5 +165,16 @@ async fn pings_keep_a_connection_but_are_no_progress() {
     let activity = connection.activity();
     let stalled = activity.timeout(SILENCE_MAX * 2, sleep(LONG));
     stalled.await.unwrap_err();
-    echo(&connection, 10).await.unwrap();
+    echo(connection.channel(), 10).await.unwrap();
+}
+
+#[tokio::test]
+async fn regression_a_client_without_receipts_finishes_a_slow_download() {
+    let (proxy, _server) = serve(ListenerSecurity::PlainLoopback, Link::Fast, Link::Slow).await;
+    let generated = Channel::from_shared(format!("http://{proxy}")).unwrap();
+    let channel = generated.connect().await.unwrap();
+    // The proxy accepts one connection, so the second call proves that it is still open.
+    for length in [3_000_000, 10] {
+        echo(channel.clone(), length).await.unwrap();
+    }
 }

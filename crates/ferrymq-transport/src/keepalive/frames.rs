@@ -17,11 +17,15 @@ const END_HEADERS: u8 = 4;
 /// An empty frame that says "your bytes are arriving".
 pub(super) const RECEIPT: &[u8] = &[0, 0, 0, RECEIPT_TYPE, 0, 0, 0, 0, 0];
 
+/// A ping that is inserted between data frames. h2 ignores its answer.
+pub(super) const EXTRA_PING: &[u8] = &[0, 0, 8, PING, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
+
 /// What some bytes contained.
 #[derive(Debug, Default)]
 pub(super) struct Seen {
     pub(super) pings: usize,
     pub(super) pongs: usize,
+    pub(super) has_receipt: bool,
     /// Data of a call, or a receipt for it.
     pub(super) has_progress: bool,
 }
@@ -89,7 +93,7 @@ impl Frames {
         match kind {
             PING if flags & ACK == 0 => seen.pings += 1,
             PING => seen.pongs += 1,
-            RECEIPT_TYPE => seen.has_progress = true,
+            RECEIPT_TYPE => (seen.has_progress, seen.has_receipt) = (true, true),
             _ => {}
         }
     }
