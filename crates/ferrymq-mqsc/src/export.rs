@@ -212,21 +212,58 @@ pub fn definitions(queue_manager: &QueueManager) -> Vec<Definition> {
     all
 }
 
-/// The attributes that release 0.2.0 does not know, with their defaults. Its `config diff` and `config apply` parse the export.
-const NEWER_ATTRIBUTES: [(&str, &str); 3] = [
-    ("ORDERACT", "CONTINUE"),
-    ("ORDERKEY", ""),
-    ("SUBDLQ", "SUB"),
-];
+/// The command version of release 0.2.0, whose `config diff` and `config apply` parse the export.
+const READER_VERSION: u32 = 12;
 
-/// Those that have their default in every definition.
-fn unused_attributes(all: &[Definition]) -> Vec<&'static str> {
-    let is_unused = |(keyword, default): &(&str, &str)| {
-        let mut values = all.iter().filter_map(|it| it.attributes.get(keyword));
-        values.all(|value| value.as_str().map(str::trim) == Some(*default))
+/// The keywords that release 0.2.0 knows, and the newer ones that some definition sets to other than their default.
+pub(crate) fn exported_keywords(all: &[Definition]) -> BTreeSet<&str> {
+    let mut keywords = BTreeSet::new();
+    for definition in all {
+        for (keyword, value) in definition.attributes.iter() {
+            let is_unused =
+                |kind| ObjectKind::is_default_newer_than(kind, keyword, value, READER_VERSION);
+            let is_exported = match &definition.subject {
+                Subject::QueueManager => !is_unused(None),
+                Subject::Object { kind, .. } => !is_unused(Some(*kind)),
+                Subject::ChannelRule { .. } | Subject::Authority { .. } => true,
+            };
+            if is_exported {
+                keywords.insert(keyword);
+            }
+        }
+    }
+    keywords
+}
+
+/// Adds the defaults that an export leaves out to a command that names every other attribute. `built_in` holds the definitions of a
+/// new queue manager.
+pub(crate) fn with_omitted_defaults(statement: &Statement, built_in: &[Definition]) -> Statement {
+    let mut statement = statement.clone();
+    let (of_kind, named) = if let Statement::AlterQueueManager { attributes, .. } = &mut statement {
+        (None, attributes)
+    } else if let Statement::Define {
+        kind, attributes, ..
+    } = &mut statement
+    {
+        (Some(*kind), attributes)
+    } else {
+        return statement;
     };
-    let unused = NEWER_ATTRIBUTES.into_iter().filter(is_unused);
-    unused.map(|(keyword, _)| keyword).collect()
+    let pattern = built_in.iter().find(|it| match &it.subject {
+        Subject::QueueManager => of_kind.is_none(),
+        Subject::Object { kind, .. } => of_kind == Some(*kind),
+        Subject::ChannelRule { .. } | Subject::Authority { .. } => false,
+    });
+    let all = pattern.into_iter().flat_map(|it| it.attributes.iter());
+    let omitted: Vec<_> = all.filter(|(k, _)| named.get(k).is_none()).collect();
+    if omitted
+        .iter()
+        .all(|(k, v)| ObjectKind::is_default_newer_than(of_kind, k, v, READER_VERSION))
+    {
+        let complete = named.iter().chain(omitted);
+        *named = complete.map(|(k, v)| (k.to_owned(), v.clone())).collect();
+    }
+    statement
 }
 
 /// Every definition, a command each. Applied to a queue manager that has nothing else, it exports the same lines.
@@ -239,8 +276,8 @@ fn unused_attributes(all: &[Definition]) -> Vec<&'static str> {
 pub fn export(queue_manager: &QueueManager) -> Vec<String> {
     let mut lines = Vec::new();
     let all = definitions(queue_manager);
-    let unused = unused_attributes(&all);
-    for definition in all {
+    let exported = exported_keywords(&all);
+    for definition in &all {
         let end = match &definition.subject {
             Subject::QueueManager => "FORCE".to_owned(),
             Subject::Object {
@@ -253,11 +290,11 @@ pub fn export(queue_manager: &QueueManager) -> Vec<String> {
             Subject::Object { .. } => "REPLACE".to_owned(),
             Subject::Authority { .. } => format!("AUTHADD({})", words(&definition.authorities)),
         };
-        push_continued(&mut lines, &format!("{} ", begin(&definition)));
+        push_continued(&mut lines, &format!("{} ", begin(definition)));
         for (keyword, value) in definition
             .attributes
             .iter()
-            .filter(|(k, _)| *k != "CHLTYPE" && !unused.contains(k))
+            .filter(|(k, _)| *k != "CHLTYPE" && exported.contains(k))
         {
             push_continued(&mut lines, &format!("  {} ", Attribute(keyword, value)));
         }

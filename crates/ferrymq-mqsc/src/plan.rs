@@ -9,7 +9,9 @@ use ferrymq_objects::{
 use ferrymq_types::QueueName;
 
 use crate::dumps::skipped_template;
-use crate::export::{Attribute, Definition, Subject, definitions, words};
+use crate::export::{
+    Attribute, Definition, Subject, definitions, exported_keywords, with_omitted_defaults, words,
+};
 use crate::rehearsal::{Rehearsal, ScriptCommand};
 use crate::statement::Statement;
 
@@ -39,6 +41,11 @@ pub fn plan(
     let before = definitions(from);
     let mut after = definitions(to);
     after.retain(|d| d.subject == Subject::QueueManager || keep(&d.subject));
+    // A node of release 0.2.0 cannot parse the others.
+    let keywords = exported_keywords(&before)
+        .into_iter()
+        .chain(exported_keywords(&after));
+    let keywords: BTreeSet<String> = keywords.map(str::to_owned).collect();
     let wanted: BTreeSet<Subject> = after.iter().map(|d| key(&d.subject)).collect();
     let removed = before.iter().rev();
     let removed = removed.filter(|d| !wanted.contains(&key(&d.subject)));
@@ -54,9 +61,13 @@ pub fn plan(
     let mut changes: Vec<Change> = first.into_iter().map(remove).collect();
     let before = before.into_iter().map(|d| (key(&d.subject), d));
     let mut before: BTreeMap<Subject, Definition> = before.collect();
-    for to in after {
+    for mut to in after {
         match before.remove(&key(&to.subject)) {
-            None => changes.push(Change::Add(to)),
+            None => {
+                let named = to.attributes.iter().filter(|(k, _)| keywords.contains(*k));
+                to.attributes = named.map(|(k, v)| (k.to_owned(), v.clone())).collect();
+                changes.push(Change::Add(to));
+            }
             Some(from) if from != to => changes.push(Change::Alter { from, to }),
             Some(_) => {}
         }
@@ -103,6 +114,7 @@ pub struct Proposal {
 pub fn propose(before: &Rehearsal, script: &[ScriptCommand], prune: bool) -> Proposal {
     let mut after = before.clone();
     let mut named = BTreeSet::new();
+    let built_in = definitions(Rehearsal::new().queue_manager());
     let mut proposal = Proposal::default();
     for command in script {
         let at = |line, text| LineRemark { line, text };
@@ -119,6 +131,7 @@ pub fn propose(before: &Rehearsal, script: &[ScriptCommand], prune: bool) -> Pro
                 proposal.left_out.push(at(command.line, command.summary()));
             }
             Ok(statement) => {
+                let statement = &with_omitted_defaults(statement, &built_in);
                 named.extend(Subject::of(statement).iter().map(key));
                 if let Err(answer) = statement.check_against(after.queue_manager()) {
                     proposal

@@ -281,6 +281,18 @@ impl ObjectKind {
     pub fn no_effect(self, keyword: &str, value: Option<&AttributeValue>) -> Option<NoEffect> {
         declaration(Some(self), keyword)?.no_effect(value)
     }
+
+    /// Whether an attribute is newer than a command version, and `value` is its default. Without a kind, it is the queue manager's.
+    #[must_use]
+    pub fn is_default_newer_than(
+        kind: Option<Self>,
+        keyword: &str,
+        value: &AttributeValue,
+        version: u32,
+    ) -> bool {
+        declaration(kind, keyword)
+            .is_some_and(|it| it.since > version && it.default_value().as_ref() == Some(value))
+    }
 }
 
 /// An attribute of `kind`; without a kind, of the queue manager.

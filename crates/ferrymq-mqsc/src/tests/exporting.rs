@@ -102,3 +102,37 @@ fn regression_an_export_names_newer_attributes_only_once_they_are_used() {
     assert!(keywords.iter().all(|keyword| used.contains(keyword)));
     assert!(used.contains("ORDERACT(CONTINUE)"));
 }
+
+#[test]
+fn regression_applying_an_export_resets_the_attributes_that_it_leaves_out() {
+    let mut now = crate::Rehearsal::new();
+    let saved = export(now.queue_manager()).join("\n");
+    let changes = [
+        "ALTER QMGR SUBDLQ(TOPIC)",
+        "ALTER QLOCAL(SYSTEM.DEFAULT.LOCAL.QUEUE) ORDERKEY('k')",
+        "ALTER QMODEL(SYSTEM.DEFAULT.MODEL.QUEUE) ORDERKEY('k')",
+    ];
+    for change in changes {
+        now.make_true(&crate::parse(change).unwrap()).unwrap();
+    }
+    let partial = crate::propose(&now, &crate::read_script("ALTER QMGR DESCR(' ')"), false);
+    assert_eq!(partial, crate::Proposal::default());
+
+    let proposal = crate::propose(&now, &crate::read_script(&saved), false);
+    assert_eq!(proposal.wrong, []);
+    assert_eq!(proposal.changes.len(), changes.len());
+    for statement in proposal.changes.iter().flat_map(crate::Change::statements) {
+        now.make_true(&statement).unwrap();
+    }
+    assert_eq!(export(now.queue_manager()).join("\n"), saved);
+}
+
+#[test]
+fn regression_a_plan_names_newer_attributes_only_once_they_are_used() {
+    for script in ["DEFINE QLOCAL(A)", "DEFINE QLOCAL(A) ORDERKEY('k')"] {
+        let proposal = crate::propose(&crate::Rehearsal::new(), &crate::read_script(script), false);
+        let command = proposal.changes[0].statements()[0].to_string();
+        assert_eq!(command.contains("ORDERKEY("), script.contains("ORDERKEY("));
+        assert!(!command.contains("ORDERACT("), "{command}");
+    }
+}
