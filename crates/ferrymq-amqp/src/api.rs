@@ -152,13 +152,15 @@ pub enum Command {
     },
     /// Refuses the connection, ends it, or answers [`Event::CloseRequested`].
     Close(Option<Error>),
-    /// Sends a text message of the lowest priority that expired long ago. A client that checks expiry settles it, unseen by the
+    /// Sends a message that expired long ago. A client that checks expiry settles it, unseen by the
     /// application, when it reaches it in its buffer. It uses one credit, and is sent even if there is none.
     Probe {
         /// The consumer.
         link: LinkId,
         /// As for [`Command::Send`].
         tag: u64,
+        /// Made with [`Delivery::probe_priority`](crate::message::Delivery::probe_priority). `None` sends an empty message.
+        payload: Option<Payload>,
     },
 }
 

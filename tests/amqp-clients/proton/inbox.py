@@ -33,6 +33,9 @@ class Inbox(Handler):
         self.receiver.drain(100)
         self._connection.wait(lambda: not self.receiver.draining() and not self.receiver.queued)
         self.receiver.link.drain_mode = False
+        return self.take_bodies()
+
+    def take_bodies(self) -> list[object]:
         return [decode(self._arrived.popleft()[1]).body for _ in range(len(self._arrived))]
 
 

@@ -10,8 +10,7 @@ PATIENCE = 60
 URL = os.environ["AMQP_URL"]
 
 
-def connect(url: str = URL) -> BlockingConnection:
-    options = {}
+def connect(url: str = URL, **options: object) -> BlockingConnection:
     if ca := os.environ.get("AMQP_CA"):
         domain = options["ssl_domain"] = SSLDomain(SSLDomain.MODE_CLIENT)
         domain.set_trusted_ca_db(ca)

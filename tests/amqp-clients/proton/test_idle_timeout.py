@@ -37,3 +37,14 @@ def test_a_link_without_credit_is_detached_when_it_settles_too_late(
     settle(delivery, Delivery.ACCEPTED)
     expect_detach(connection, inbox)
     expect_on_queue(queue)
+
+
+def test_a_jms_consumer_that_keeps_a_probe_is_told_which_option_to_remove(
+    jms_connection: BlockingConnection, ordered_queue: str
+) -> None:
+    inbox = Inbox(jms_connection, ordered_queue)
+    inbox.receiver.flow(10)
+    expect_detach(jms_connection, inbox)
+    # On a busy node the timeout can come before the probe.
+    was_probed = inbox.take_bodies() == ["a1", "a2"]
+    assert ("jms.localMessageExpiry" in inbox.receiver.remote_condition.description) == was_probed

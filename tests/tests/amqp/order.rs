@@ -1,6 +1,6 @@
 //! The queues of `ferrymq dev`, and order per key for native clients. `Groups.java` has the cases for JMS.
 
-use ferrymq_client::wire;
+use ferrymq_client::{ConsumeMode, wire};
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::{Dev, Home};
 use ferrymq_tests::traffic::{get_from, open_input, put_to, text_property};
@@ -30,16 +30,21 @@ fn regression_the_queues_of_dev_are_shared_deep_and_ordered() {
     }
 }
 
+/// The first letter of `text` is its key.
+fn keyed(text: &'static str) -> wire::PutRequest {
+    let mut put = put_to("Q", text);
+    let descriptor = put.message.as_mut().unwrap().descriptor.as_mut().unwrap();
+    descriptor.properties = vec![text_property("JMSXGroupID", &text[..1])];
+    put
+}
+
 #[tokio::test]
 async fn inv_o7_order_applies_to_a_backlog_and_survives_a_restart() {
     let policy = "DEFINE REDELIVERY('Q') INITDELAY(3600000) MAXDELAY(3600000)";
     let (mut nodes, client) = Nodes::single(&["DEFINE QLOCAL(Q)", policy]).await;
     nodes.expect_logged(&["FMQ9034W"]);
     for text in ["a1", "a2", "b1", "a3", "b2"] {
-        let mut put = put_to("Q", text);
-        let descriptor = put.message.as_mut().unwrap().descriptor.as_mut().unwrap();
-        descriptor.properties = vec![text_property("JMSXGroupID", &text[..1])];
-        client.put(put).await.unwrap();
+        client.put(keyed(text)).await.unwrap();
     }
     let session = nodes.session(1).await;
     let open = || session.open(open_input("Q", wire::InputUse::Shared));
@@ -56,4 +61,23 @@ async fn inv_o7_order_applies_to_a_backlog_and_survives_a_restart() {
     nodes.restart(1).await;
     let client = nodes.client(1).await;
     assert_eq!(client.get(get_from("Q")).await.unwrap().unwrap().data, "b2");
+
+    // After the first message, this consumer waits at the end of the queue.
+    let session = nodes.session(1).await;
+    let selecting = wire::GetRequest {
+        selector: "JMSXGroupID <> 'a'".to_owned(),
+        ..get_from("Q")
+    };
+    let consumer = session.consume(selecting, ConsumeMode::NoSyncpoint, 10);
+    let mut consumer = consumer.await.unwrap();
+    for texts in [&["z1"][..], &["c1", "d1", "c2"]] {
+        let unit = session.begin(None).await.unwrap();
+        for &text in texts {
+            session.put(keyed(text), Some(unit)).await.unwrap();
+        }
+        session.commit(unit).await.unwrap();
+        for &text in texts {
+            assert_eq!(consumer.next().await.unwrap().message.data, text);
+        }
+    }
 }

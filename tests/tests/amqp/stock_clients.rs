@@ -114,6 +114,7 @@ async fn regression_a_jms_connection_may_be_used_long_after_it_was_created() {
 #[tokio::test]
 async fn proton_settles_deliveries_and_gets_every_section_back() {
     let cases = [
+        "test_jms_drains.py",
         "test_links.py",
         "test_outcomes.py",
         "test_protocol.py",
@@ -138,7 +139,7 @@ async fn automatic_queues_do_not_escape_profiles_by_their_adapted_names() {
 #[tokio::test]
 async fn a_link_that_holds_messages_too_long_is_detached() {
     if let Some(proton) = StockClient::find(Library::Proton) {
-        let nodes = start(1, "unit_of_work_idle = \"1s\"").await;
+        let nodes = start(1, "unit_of_work_idle = \"2s\"").await;
         nodes.expect_logged(&["FMQ9033W"]);
         proton.run_cases(&Endpoint::of(&nodes, 1), &["test_idle_timeout.py"]);
     }

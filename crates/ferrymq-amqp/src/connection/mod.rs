@@ -186,6 +186,16 @@ impl Connection {
         }
     }
 
+    /// The deliveries that a consumer had not received when it last stated its credit, and those sent since.
+    #[must_use]
+    pub fn in_flight(&self, link: LinkId) -> u32 {
+        if self.phase == Phase::Open {
+            self.sessions.in_flight(link)
+        } else {
+            0
+        }
+    }
+
     /// Carries out a decision of the owner.
     ///
     /// # Errors
@@ -225,8 +235,8 @@ impl Connection {
             (Command::Send { link, tag, payload }, Phase::Open) => {
                 sessions.of(link)?.send(link, tag, payload, shared)?;
             }
-            (Command::Probe { link, tag }, Phase::Open) => {
-                sessions.of(link)?.probe(link, tag, shared)?
+            (Command::Probe { link, tag, payload }, Phase::Open) => {
+                sessions.of(link)?.probe(link, tag, payload, shared)?
             }
             (Command::Drained(link), _) => sessions.of(link)?.drained(link, shared)?,
             (Command::Settle { receipt, outcome }, _) => sessions.settle(&receipt, outcome, shared),

@@ -39,6 +39,11 @@ impl Sessions {
         session.map_or(0, |session| session.credit(link, shared))
     }
 
+    pub(super) fn in_flight(&self, link: LinkId) -> u32 {
+        let session = self.by_channel.get(&link.channel);
+        session.map_or(0, |session| session.in_flight(link))
+    }
+
     /// Whether a frame is to be handled. One for a link that is not attached ends its session.
     pub(super) fn admit(
         &mut self,

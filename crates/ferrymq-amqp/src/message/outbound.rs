@@ -9,7 +9,8 @@ use ferrymq_types::amqp::{
     without_header,
 };
 use ferrymq_types::{
-    DeadLetter, DeadLetterHeader, Message, MessageDescriptor, PRIORITY_MAX, Persistence, Timestamp,
+    DeadLetter, DeadLetterHeader, Message, MessageDescriptor, PRIORITY_MAX, Persistence, Priority,
+    Timestamp,
 };
 
 use super::encode::{self, Field};
@@ -41,6 +42,8 @@ pub struct Delivery<'a> {
     pub correlation_id: Option<&'a str>,
     /// The reply address names its queue manager even if that is the consumer's.
     pub qualifies_reply_to: bool,
+    /// For a [probe](crate::Command::Probe): the message is sent as expired, and with at most this priority.
+    pub probe_priority: Option<Priority>,
 }
 
 impl<'a> Delivery<'a> {
@@ -55,6 +58,7 @@ impl<'a> Delivery<'a> {
             topic: None,
             correlation_id: None,
             qualifies_reply_to: false,
+            probe_priority: None,
         }
     }
 }
@@ -136,7 +140,8 @@ impl<'a> Source<'a> {
         let is_durable = descriptor.persistence == Persistence::Persistent
             || was[header::DURABLE].and_then(Item::scalar) == Some(Scalar::Boolean(true));
         let stated = was[header::PRIORITY].and_then(Item::number);
-        let priority = descriptor.priority.get();
+        let priority_max = self.delivery.probe_priority.unwrap_or(descriptor.priority);
+        let priority = descriptor.priority.min(priority_max).get();
         let priority =
             if stated.unwrap_or(PRIORITY_DEFAULT).min(PRIORITY_MAX.into()) == u64::from(priority) {
                 stated.map(|n| u8::try_from(n).unwrap_or(priority))
@@ -264,7 +269,9 @@ impl<'a> Source<'a> {
         // Without this field, a client derives the time from the header's time to live.
         let stated = was[field::EXPIRY_TIME].and_then(Item::number);
         let told = self.view.expiration(self.dead, self.delivery.now);
-        if self.is_native || stated.is_some_and(|ms| ms > 0 || told.is_some()) {
+        if self.delivery.probe_priority.is_some() {
+            fields[field::EXPIRY_TIME] = Some(Field::Scalar(Scalar::Timestamp(1)));
+        } else if self.is_native || stated.is_some_and(|ms| ms > 0 || told.is_some()) {
             fields[field::EXPIRY_TIME] = told.map(time);
         }
         if self.remainder.properties.is_some() || fields.iter().any(Option::is_some) {

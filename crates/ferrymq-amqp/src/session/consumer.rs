@@ -9,6 +9,8 @@ use crate::{CommandError, Outcome};
 #[derive(Debug)]
 pub(super) struct Consumer {
     delivery_count: u32,
+    /// The delivery count in the peer's latest grant of credit.
+    seen: u32,
     credit: u32,
     drain: bool,
     /// The peer waits for a `flow`: it asked for an echo, or its drain is complete.
@@ -26,6 +28,7 @@ impl Consumer {
         let requested = source.and_then(|it| Outcome::from_wire(it.default_outcome.clone()?));
         Self {
             delivery_count: 0,
+            seen: 0,
             credit: 0,
             drain: false,
             is_flow_due: false,
@@ -59,13 +62,17 @@ impl Consumer {
         self.drain && self.credit > 0
     }
 
+    pub(super) const fn in_flight(&self) -> u32 {
+        self.delivery_count.wrapping_sub(self.seen)
+    }
+
     pub(super) fn update(&mut self, flow: &Flow) {
         if let Some(credit) = flow.link_credit {
-            let seen = flow.delivery_count.unwrap_or(0);
+            self.seen = flow.delivery_count.unwrap_or(0);
             // After a probe without credit, a receiver may state -1.
             let is_overdrawn = self.was_overdrawn && credit == u32::MAX;
             let credit = if is_overdrawn { 0 } else { credit };
-            self.credit = credit.saturating_sub(self.delivery_count.wrapping_sub(seen));
+            self.credit = credit.saturating_sub(self.in_flight());
         }
         self.drain = flow.drain;
         self.is_flow_due |= flow.echo || (self.drain && self.credit == 0);

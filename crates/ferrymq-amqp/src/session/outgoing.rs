@@ -11,10 +11,10 @@ use crate::api::Subject;
 use crate::transactions::unknown_transaction;
 use crate::{CommandError, Event, LinkId, Outcome, Payload, Receipt, TransactionId};
 
-/// A header with priority 0, properties with the absolute expiry time 1, and a string value.
-const PROBE: &[u8] = b"\x00\x53\x70\xc0\x04\x02\x40\x50\x00\
+/// A header with priority 0, properties with the absolute expiry time 1, and a null value.
+const EMPTY_PROBE: &[u8] = b"\x00\x53\x70\xc0\x04\x02\x40\x50\x00\
     \x00\x53\x73\xc0\x12\x09\x40\x40\x40\x40\x40\x40\x40\x40\x83\0\0\0\0\0\0\0\x01\
-    \x00\x53\x77\xa1\x3fFerryMQ probe: remove jms.localMessageExpiry=false from the URL";
+    \x00\x53\x77\x40";
 
 /// A message of which some frames have not been written.
 #[derive(Debug)]
@@ -44,6 +44,11 @@ impl Session {
         consumer.map_or(0, |it| it.credit(shared.limits.unsettled_max))
     }
 
+    pub(crate) fn in_flight(&self, id: LinkId) -> u32 {
+        let consumer = self.links.get(&id).and_then(|link| link.consumer());
+        consumer.map_or(0, Consumer::in_flight)
+    }
+
     pub(crate) const fn is_sending(&self) -> bool {
         self.sending.is_some()
     }
@@ -63,9 +68,11 @@ impl Session {
         &mut self,
         id: LinkId,
         tag: u64,
+        payload: Option<Payload>,
         shared: &mut Shared,
     ) -> Result<(), CommandError> {
-        self.start_delivery(id, tag, Bytes::from_static(PROBE).into(), shared, |it| {
+        let payload = payload.unwrap_or_else(|| Bytes::from_static(EMPTY_PROBE).into());
+        self.start_delivery(id, tag, payload, shared, |it| {
             it.count_delivery();
             Ok(())
         })

@@ -296,7 +296,11 @@ fn each_delivery_has_its_own_id_and_tag_and_no_state() {
 fn a_probe_needs_no_credit_and_counts_against_the_next() {
     let mut peer = Peer::open();
     let link = peer.consumer_with(10);
-    peer.command(Command::Probe { link, tag: 1 });
+    peer.command(Command::Probe {
+        link,
+        tag: 1,
+        payload: None,
+    });
     assert_eq!(
         peer.send(&flow(1000, 1, u32::MAX, false)),
         [credit(link, 0, false)]

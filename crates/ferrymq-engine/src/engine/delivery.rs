@@ -38,6 +38,10 @@ impl Engine {
                 continue;
             };
             self.requests.note_walks(woken);
+            if woken.is_offer {
+                self.serve_offer(step, woken);
+                continue;
+            }
             self.serve_browses(step, woken);
             self.serve_gets(step, woken);
             if self.queues.is_available(woken) {
@@ -56,6 +60,20 @@ impl Engine {
         while self.queues.has_traffic_facts() {
             trigger_handler!(self).fire_arrivals(step);
             event_handler!(self).report_performance(step);
+        }
+    }
+
+    /// A commit frees many keys at once. While consumers drain a backlog, none of them waits for that.
+    fn serve_offer(&mut self, step: &mut Step<'_>, woken: Woken) {
+        let queue = woken.queue;
+        if self
+            .queues
+            .get(queue)
+            .is_some_and(|q| !q.waiters().is_empty())
+        {
+            self.serve_gets(step, woken);
+        } else if !self.requests.has_walks_on(queue) {
+            self.queues.discard_offers(queue);
         }
     }
 

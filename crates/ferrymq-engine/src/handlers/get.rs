@@ -235,7 +235,9 @@ impl GetHandler<'_> {
         {
             self.transactions.update_style(&p.get, holder);
         }
-        let awaits_settlement = q.awaits_settlement(sequence, p.holder, p.get.wait_until.is_none());
+        // Only the first message goes straight to the application. The others stay in the client's buffer.
+        let drains = p.get.wait_until.is_none() && p.taken.is_empty();
+        let awaits_settlement = q.awaits_settlement(sequence, p.holder, drains);
         if awaits_settlement && p.taken.is_empty() && q.is_quiet(p.holder) {
             step.reply(
                 id,
@@ -467,12 +469,7 @@ impl GetHandler<'_> {
             step.reply(id, after, Ok(Reply::Got(got)));
             return None;
         };
-        let announced = self.queues.announced();
         let (after, got) = self.deliver(step, &p, found, &entry);
-        // The next message of its key is within reach now, and the walk may have passed its place.
-        for place in self.queues.announced_since(announced, queue) {
-            p.note(place);
-        }
         p.after = p.after.max(after);
         let properties = got.message.descriptor.properties.length() as u64;
         p.taken_bytes = p

@@ -23,6 +23,8 @@ pub(crate) struct Woken {
     pub(crate) priority: Priority,
     /// Whether it may trigger a channel.
     pub(crate) triggers: bool,
+    /// It was available already, and is now the next of its key. That concerns only gets.
+    pub(crate) is_offer: bool,
 }
 
 /// A message that came to a queue with a trigger.
@@ -38,11 +40,36 @@ pub(crate) struct Arrival {
 
 impl Queues {
     pub(crate) fn next_woken(&mut self) -> Option<Woken> {
-        self.woken.pop_front()
+        let woken = self.woken.pop_front()?;
+        self.woken_taken = self.woken_taken.saturating_add(1);
+        Some(woken)
     }
 
     pub(crate) fn discard_woken(&mut self) {
-        self.woken.clear();
+        while self.next_woken().is_some() {}
+    }
+
+    /// Drops the offers of this queue that come next.
+    pub(crate) fn discard_offers(&mut self, queue: ObjectId) {
+        while self
+            .woken
+            .front()
+            .is_some_and(|it| it.is_offer && it.queue == queue)
+        {
+            self.next_woken();
+        }
+    }
+
+    /// How many [`Woken`] there have been since the start.
+    pub(crate) fn woken_count(&self) -> usize {
+        self.woken_taken.saturating_add(self.woken.len())
+    }
+
+    /// Those after the first `count` that the engine has not taken yet.
+    pub(crate) fn woken_since(&self, count: usize) -> impl Iterator<Item = &Woken> {
+        self.woken
+            .iter()
+            .skip(count.saturating_sub(self.woken_taken))
     }
 
     pub(crate) fn next_trigger_check(&mut self) -> Option<(ObjectId, Cause)> {

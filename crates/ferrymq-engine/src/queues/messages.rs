@@ -171,6 +171,7 @@ impl Queues {
             first: q.available_len() == 1,
             priority: entry.priority,
             triggers,
+            is_offer: false,
         });
         q.announce_offers(&mut self.woken, &mut self.released);
         if let (Some(at), false) = (entry.expires_at, q.keeps_expired) {

@@ -83,6 +83,8 @@ pub(crate) struct Queues {
     browse_again: BTreeSet<ObjectId>,
     /// Messages that became available in this step.
     woken: VecDeque<Woken>,
+    /// How many have left `woken`.
+    woken_taken: usize,
     /// Messages that came in this step to queues with a trigger.
     arrivals: Vec<Arrival>,
     /// Queues whose trigger may be due for another reason.

@@ -210,14 +210,23 @@ impl RestingMessages {
     }
 
     pub(crate) fn get(&self, sequence: Sequence) -> Option<Entry> {
-        let resting = self.ranks.iter().find_map(|rank| rank.get(sequence))?;
+        let mut ranks = self.ranks.iter().filter(|rank| !rank.is_empty());
+        let resting = ranks.find_map(|rank| rank.get(sequence))?;
         Some(self.whole(sequence, resting))
     }
 
-    /// The place of a message in the order of delivery.
+    /// The place of a message that is known to be here. While all have one priority, that needs no search.
     pub(super) fn locate(&self, sequence: Sequence) -> Option<Key> {
-        let mut ranks = self.ranks.iter().zip(0..);
-        ranks.find_map(|(map, rank)| map.get(sequence).map(|_| Key { rank, sequence }))
+        let mut ranks = self
+            .ranks
+            .iter()
+            .zip(0..)
+            .filter(|(map, _)| !map.is_empty());
+        let first = ranks.next()?;
+        let (_, rank) = ranks
+            .find(|(map, _)| map.get(sequence).is_some())
+            .unwrap_or(first);
+        Some(Key { rank, sequence })
     }
 
     pub(super) fn get_at(&self, key: Key) -> Option<Entry> {

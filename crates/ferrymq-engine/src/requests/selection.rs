@@ -26,7 +26,7 @@ use crate::limits::{
     SELECTION_BEHIND_MAX, SELECTION_REPORTED, SELECTION_ROWS_MAX, SELECTION_STEP_MAX,
     SELECTIONS_MAX,
 };
-use crate::queues::{Queues, Wanted, Woken};
+use crate::queues::{Queues, Reach, Wanted, Woken};
 
 /// Where a get or a browse with a selector is.
 #[derive(Debug)]
@@ -38,6 +38,8 @@ pub(crate) struct Walk {
     after: Option<Key>,
     /// What became available up to there meanwhile.
     behind: BTreeSet<Key>,
+    /// [`Queues::woken_count`] at its last [`Self::catch_up`].
+    woken_seen: usize,
     /// Judgements on rows that are not in memory.
     verdicts: BTreeMap<Sequence, bool>,
     /// Rows that are being read.
@@ -75,6 +77,7 @@ impl Walk {
             from,
             after: from,
             behind: BTreeSet::new(),
+            woken_seen: 0,
             verdicts: BTreeMap::new(),
             reading: None,
             examined: 0,
@@ -142,9 +145,22 @@ impl Walk {
         self.verdicts.remove(&key.sequence);
         if wanted.complete {
             self.restart();
-        } else if self.from.is_none_or(|from| key > from)
-            && self.after.is_some_and(|after| key <= after)
-        {
+        } else {
+            self.revisit(key);
+        }
+    }
+
+    /// Notes the messages that the engine has yet to announce in this step. Keys become free in any order, and also through this get:
+    /// when it takes, expires or dead-letters a message.
+    fn catch_up(&mut self, queues: &Queues, queue: ObjectId) {
+        let seen = std::mem::replace(&mut self.woken_seen, queues.woken_count());
+        for woken in queues.woken_since(seen).filter(|it| it.queue == queue) {
+            self.revisit(woken.key);
+        }
+    }
+
+    fn revisit(&mut self, key: Key) {
+        if self.from.is_none_or(|from| key > from) && self.after.is_some_and(|after| key <= after) {
             self.behind.insert(key);
             if self.behind.len() > SELECTION_BEHIND_MAX {
                 self.restart();
@@ -208,6 +224,12 @@ impl Requests {
         self.parked
             .range_mut(first..=last)
             .map(|(_, parked)| parked)
+    }
+
+    /// Whether [`Self::note_walks`] has a walk to inform.
+    pub(crate) fn has_walks_on(&mut self, queue: ObjectId) -> bool {
+        let ids = (queue, RequestId(0))..=(queue, RequestId(u64::MAX));
+        self.walks.range(ids).next().is_some() || self.parked_walks(queue).next().is_some()
     }
 
     /// Whether one more walk may be under way: else 9004.
@@ -405,6 +427,9 @@ pub(crate) fn walk_on(
     let Some(q) = queues.get(queue) else {
         return Walked::End;
     };
+    if q.is_keyed() && matches!(wanted.reach, Reach::Get(_)) {
+        walk.catch_up(queues, queue);
+    }
     let barrier = q.barrier();
     for _ in 0..SELECTION_STEP_MAX {
         let noted = walk.behind.first().copied();

@@ -77,7 +77,7 @@ pub(super) struct Bridge {
     discarded: u64,
     /// A transaction gets its unit of work with its first put or settlement.
     units: BTreeMap<TransactionId, UnitOfWorkId>,
-    /// Why the first refused put of a unit of work was refused. The put's own answer reaches few JMS applications.
+    /// Why a unit of work cannot commit. A refused put's own answer reaches few JMS applications.
     refusals: BTreeMap<UnitOfWorkId, String>,
     /// Queues that the anonymous producers have asked to be created.
     created: BTreeSet<QueueName>,
@@ -239,13 +239,7 @@ impl Bridge {
             }
             (Pending::Put(unit, receipt), Some(error)) => {
                 if let Some(id) = unit {
-                    // An answer that comes after its rollback's leaves an entry behind.
-                    if self.refusals.len() >= REFUSALS_MAX {
-                        self.refusals.pop_first();
-                    }
-                    self.refusals
-                        .entry(id)
-                        .or_insert_with(|| format!("a send failed with {}", error.description()));
+                    self.note_refusal(id, format!("a send failed with {}", error.description()));
                 }
                 self.reject(peer, receipt, error);
             }
@@ -298,6 +292,14 @@ impl Bridge {
         Ok(())
     }
 
+    fn note_refusal(&mut self, unit: UnitOfWorkId, why: String) {
+        // An answer that comes after its rollback's leaves an entry behind.
+        if self.refusals.len() >= REFUSALS_MAX {
+            self.refusals.pop_first();
+        }
+        self.refusals.entry(unit).or_insert(why);
+    }
+
     fn ask(&mut self, call: Call, pending: Pending, caveat: Option<Caveat>) {
         self.calls.ask(call, pending);
         if let Some(caveat) = caveat {
@@ -322,7 +324,7 @@ impl Bridge {
                 return;
             }
             Answer::AwaitsSettlement => {
-                consumer.await_settlement(may_probe);
+                consumer.await_settlement(may_probe, peer.caller.now());
                 self.paused.insert(link);
                 return;
             }

@@ -8,7 +8,9 @@ import java.util.List;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.Semaphore;
 import java.util.stream.IntStream;
+import org.apache.qpid.jms.message.JmsMessageSupport;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -117,6 +119,68 @@ class Groups extends Cases {
             }
             expectOnly(queue);
         }
+    }
+
+    @Test
+    void aSlowListenerThatIgnoresExpiryGetsOnlyTheMessagesThatWereSent() throws Exception {
+        sendInGroups("a1", "a2", "a3");
+        Connection slow = connect("jms.localMessageExpiry=false");
+        CountDownLatch deliveries = new CountDownLatch(2);
+        Prefetcher.observe(slow, delivery -> deliveries.countDown());
+        BlockingQueue<Message> calls = new LinkedBlockingQueue<>();
+        slow.createSession().createConsumer(queue).setMessageListener(message -> {
+            calls.add(message);
+            assertDoesNotThrow(() -> deliveries.await(Node.PATIENCE, MILLISECONDS));
+        });
+        for (String text : List.of("a1", "a2", "a3")) {
+            assertEquals(text, calls.poll(Node.PATIENCE, MILLISECONDS).getBody(String.class));
+        }
+    }
+
+    @Test
+    void aListenerThatIgnoresExpiryCannotConsumeAProbeAheadOfAFailedMessage() throws Exception {
+        sendInGroups("a1", "a2", "a3");
+        Connection slow = connect("jms.localMessageExpiry=false");
+        BlockingQueue<JMSException> errors = new LinkedBlockingQueue<>();
+        slow.setExceptionListener(errors::add);
+        CountDownLatch deliveries = new CountDownLatch(2);
+        Prefetcher.observe(slow, delivery -> deliveries.countDown());
+        slow.createSession().createConsumer(queue).setMessageListener(message -> {
+            if (assertDoesNotThrow(() -> deliveries.await(Node.PATIENCE, MILLISECONDS)
+                    && "a1".equals(message.getBody(String.class)) && !message.getJMSRedelivered())) {
+                throw new IllegalArgumentException();
+            }
+        });
+        String error = String.valueOf(errors.poll(Node.PATIENCE, MILLISECONDS));
+        assertTrue(error.contains("the acknowledgement is refused") && error.contains("jms.localMessageExpiry=false"), error);
+        expectOnly(queue, "a1", "a2", "a3");
+    }
+
+    @Test
+    void aBatchThatIgnoresExpiryGoesOnBehindItsProbe() throws Exception {
+        sendInGroups("a1", "a2", "a3");
+        MessageConsumer consumer = connect("jms.localMessageExpiry=false").createSession(Session.CLIENT_ACKNOWLEDGE).createConsumer(queue);
+        expect(consumer, "a1", 1);
+        expect(consumer, "a2", 1);
+        // For all that the queue manager knows, the client is about to skip a2.
+        assertNull(consumer.receiveNoWait());
+        assertEquals("a3", consumer.receiveNoWait().getBody(String.class));
+    }
+
+    @Test
+    void nothingOvertakesABatchThatIsReleased() throws Exception {
+        sendInGroups("a1", "a2", "a3", "a4");
+        Connection batching = connect();
+        Semaphore deliveries = new Semaphore(0);
+        Prefetcher.observe(batching, delivery -> deliveries.release());
+        MessageConsumer consumer = batching.createSession(Session.CLIENT_ACKNOWLEDGE).createConsumer(queue);
+        expect(consumer, "a1", 1);
+        Message last = expect(consumer, "a2", 1);
+        // These two, the probe between them, and whatever follows them into the buffer.
+        assertTrue(deliveries.tryAcquire(4, Node.PATIENCE, MILLISECONDS));
+        last.setIntProperty(JmsMessageSupport.JMS_AMQP_ACK_TYPE, JmsMessageSupport.RELEASED);
+        last.acknowledge();
+        expectOnly(consumer, "a1", "a2", "a3", "a4");
     }
 
     @Test

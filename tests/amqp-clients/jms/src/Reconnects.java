@@ -119,7 +119,7 @@ class Reconnects extends Cases {
     }
 
     @Test
-    void aClientThatShowsAProbeIsToldWhichOptionToRemove() throws Exception {
+    void aClientThatIgnoresExpirySeesAProbeAsARedeliveryThatCannotCommit() throws Exception {
         send(session, queue, "a");
         Session worker = observed(connect("jms.localMessageExpiry=false")).createSession(Session.SESSION_TRANSACTED);
         MessageConsumer consumer = worker.createConsumer(queue);
@@ -127,9 +127,30 @@ class Reconnects extends Cases {
         // The probe follows the message only because the application does not receive.
         await(deliveries, 2);
         expect(consumer, "a", 1);
-        assertTrue(receive(consumer).getBody(String.class).contains("remove jms.localMessageExpiry=false"));
-        assertThrows(JMSException.class, worker::commit);
+        expect(consumer, "a", 2);
+        assertTrue(assertThrows(JMSException.class, worker::commit).getMessage().contains("jms.localMessageExpiry=false"));
         expectOnly(consumer, "a");
+    }
+
+    @ParameterizedTest(name = "threshold {0}")
+    @ValueSource(ints = {1, 2, 3})
+    void lostPrefetchesTakeOneAttemptInAllAndNeverTheLast(int threshold) throws Exception {
+        Queue backout = backoutAfter(threshold);
+        send(session, queue, "a");
+        try (ServerSocket relay = listen(); Connection broken = connectThrough(relay, 1000)) {
+            broken.createSession(Session.SESSION_TRANSACTED).createConsumer(queue);
+            await(deliveries, 1);
+            for (int round = 0; round < threshold; round++) {
+                reconnect();
+            }
+        }
+        Session worker = transacted();
+        MessageConsumer consumer = worker.createConsumer(queue);
+        for (int count = 2; count <= Math.max(threshold, 2); count++) {
+            expect(consumer, "a", count);
+            worker.rollback();
+        }
+        expectOnly(backout, "a");
     }
 
     @Test

@@ -50,7 +50,9 @@ impl BackoutHandler<'_> {
             };
         }
         self.transactions.own_unit(connection, of)?;
-        self.transactions.note_settlement(self.queues, of);
+        let acknowledged: &[Sequence] = if commits { messages } else { &[] };
+        self.transactions
+            .begin_settlement(self.queues, of, acknowledged, step.now)?;
         // A unit of work of its own, under the caller's id or one that only this step knows.
         let unit = id.unwrap_or(UnitOfWorkId::NONE);
         self.transactions

@@ -302,13 +302,13 @@ impl PutHandler<'_> {
             message_id: Some(entry.message_id),
         });
         let (changes, kept) = if entry.is_persistent() {
-            let backlog = self
-                .queues
-                .get(queue)
-                .map_or(0, |q| q.backlog_of_put(&message.descriptor));
+            // The depth is an upper bound of the backlog, and needs no search for the key.
+            let is_cached = self.queues.get(queue).is_none_or(|q| {
+                Bodies::caches(&message, q.depth())
+                    || Bodies::caches(&message, q.backlog_of_put(&message.descriptor))
+            });
             // A dead letter is examined when it is inserted.
-            let is_needed = Bodies::caches(&message, backlog)
-                || Known::of(&message.descriptor, &message.header).is_some();
+            let is_needed = is_cached || Known::of(&message.descriptor, &message.header).is_some();
             let ((row, body), kept) = if is_needed {
                 let row = self.journal.new_row(&message, entry.body);
                 ((row, message.body.clone()), Some(Arc::new(message)))

@@ -9,28 +9,71 @@ use crate::ordered::Ordered;
 /// Bounds what a change in the middle moves.
 const SHORT_MAX: usize = 512;
 
+#[derive(Debug, Default)]
+pub(super) struct Backlog {
+    /// It is read most often, and a key with one message allocates nothing. `None` only if `rest` is empty.
+    first: Option<Sequence>,
+    rest: Rest,
+}
+
+impl Backlog {
+    pub(super) const fn first(&self) -> Option<Sequence> {
+        self.first
+    }
+
+    pub(super) fn insert(&mut self, sequence: Sequence) {
+        let first = *self.first.get_or_insert(sequence);
+        if first != sequence {
+            self.first = Some(first.min(sequence));
+            self.rest.insert(first.max(sequence));
+        }
+    }
+
+    pub(super) fn remove(&mut self, sequence: Sequence) {
+        match self.first {
+            Some(first) if first == sequence => self.first = self.rest.pop_first(),
+            Some(first) if first < sequence => self.rest.remove(sequence),
+            Some(_) | None => return,
+        }
+        self.rest.shrink();
+    }
+}
+
 #[derive(Debug)]
-pub(super) enum Backlog {
+enum Rest {
     /// Most keys have few messages, and a tree for each would take several times their memory.
     Short(VecDeque<Sequence>),
     Long(Box<Ordered<Sequence, ()>>),
 }
 
-impl Default for Backlog {
+impl Default for Rest {
     fn default() -> Self {
         Self::Short(VecDeque::new())
     }
 }
 
-impl Backlog {
-    pub(super) fn first(&self) -> Option<Sequence> {
+impl Rest {
+    fn pop_first(&mut self) -> Option<Sequence> {
         match self {
-            Self::Short(list) => list.front().copied(),
-            Self::Long(map) => map.first().map(|(sequence, ())| sequence),
+            Self::Short(list) => list.pop_front(),
+            Self::Long(map) => map.pop_first().map(|(sequence, ())| sequence),
         }
     }
 
-    pub(super) fn insert(&mut self, sequence: Sequence) {
+    /// Returns the memory of a burst, which a key that stays in use would otherwise keep.
+    fn shrink(&mut self) {
+        match self {
+            Self::Short(list) if list.len().max(4) < list.capacity() / 4 => {
+                list.shrink_to(list.capacity() / 2);
+            }
+            Self::Long(map) if map.len() < SHORT_MAX / 4 => {
+                *self = Self::Short(map.keys().collect())
+            }
+            Self::Short(_) | Self::Long(_) => {}
+        }
+    }
+
+    fn insert(&mut self, sequence: Sequence) {
         match self {
             Self::Short(list) if list.len() >= SHORT_MAX => {
                 let mut map = Box::<Ordered<_, _>>::default();
@@ -51,12 +94,10 @@ impl Backlog {
         }
     }
 
-    pub(super) fn remove(&mut self, sequence: Sequence) {
+    fn remove(&mut self, sequence: Sequence) {
         match self {
             Self::Short(list) => {
-                if list.front() == Some(&sequence) {
-                    list.pop_front();
-                } else if list.back() >= Some(&sequence)
+                if list.back() >= Some(&sequence)
                     && let Ok(at) = list.binary_search(&sequence)
                 {
                     list.remove(at);
@@ -92,12 +133,13 @@ mod tests {
                 }
                 assert_eq!(backlog.first(), model.first().copied());
             }
-            assert_eq!(matches!(backlog, Backlog::Long(_)), is_long);
+            assert_eq!(matches!(backlog.rest, Rest::Long(_)), is_long);
             for sequence in model {
                 assert_eq!(backlog.first(), Some(sequence));
                 backlog.remove(sequence);
             }
             assert_eq!(backlog.first(), None);
+            assert!(matches!(backlog.rest, Rest::Short(list) if list.capacity() < 20));
         }
     }
 }

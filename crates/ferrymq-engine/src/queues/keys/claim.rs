@@ -27,6 +27,78 @@ pub(crate) struct Holder {
     pub(crate) is_by_id: bool,
 }
 
+/// The locked messages of a key.
+#[derive(Debug, Default)]
+pub(super) enum Locks {
+    #[default]
+    None,
+    /// A claim on one message without a recorded holder, as with [`Style::Prefetches`]. It needs no allocation.
+    One(Sequence),
+    Claimed(Box<Claim>),
+}
+
+impl Locks {
+    pub(super) const fn is_empty(&self) -> bool {
+        matches!(self, Self::None)
+    }
+
+    pub(super) fn claim(&self) -> Option<&Claim> {
+        match self {
+            Self::None | Self::One(_) => None,
+            Self::Claimed(claim) => Some(claim),
+        }
+    }
+
+    /// `None` if nothing is locked.
+    pub(super) fn claim_mut(&mut self) -> Option<&mut Claim> {
+        if let Self::One(sequence) = *self {
+            let mut claim = Box::<Claim>::default();
+            claim.lock(sequence);
+            *self = Self::Claimed(claim);
+        }
+        match self {
+            Self::None | Self::One(_) => None,
+            Self::Claimed(claim) => Some(claim),
+        }
+    }
+
+    pub(super) fn lock(&mut self, sequence: Sequence) {
+        if self.is_empty() || self.is_only(sequence) {
+            *self = Self::One(sequence);
+        } else if let Some(claim) = self.claim_mut() {
+            claim.lock(sequence);
+        }
+    }
+
+    fn is_only(&self, sequence: Sequence) -> bool {
+        matches!(self, Self::One(only) if *only == sequence)
+    }
+
+    /// See [`Claim::unlock`].
+    pub(super) fn unlock(
+        &mut self,
+        sequence: Sequence,
+        returns: bool,
+    ) -> Option<(UnitOfWorkId, u64)> {
+        let unlocked = match self {
+            Self::None | Self::One(_) => None,
+            Self::Claimed(claim) => claim.unlock(sequence, returns),
+        };
+        if self.is_only(sequence) || self.claim().is_some_and(Claim::is_empty) {
+            *self = Self::None;
+        }
+        unlocked
+    }
+
+    /// Returns whether the message overtakes one that was backed out.
+    pub(super) fn joined(&mut self, sequence: Sequence) -> bool {
+        match self {
+            Self::None | Self::One(_) => false,
+            Self::Claimed(claim) => claim.joined(sequence),
+        }
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Claim {
     /// `None` if it gets no further message, or locked these before the queue had its `ORDERKEY`.
@@ -40,19 +112,15 @@ pub(super) struct Claim {
 }
 
 impl Claim {
-    pub(super) fn is_empty(&self) -> bool {
+    fn is_empty(&self) -> bool {
         self.locked.is_empty()
-    }
-
-    pub(super) fn has(&self, sequence: Sequence) -> bool {
-        self.locked.contains_key(&sequence)
     }
 
     pub(super) const fn has_prefetched(&self) -> bool {
         self.prefetched.is_some()
     }
 
-    pub(super) fn lock(&mut self, sequence: Sequence) {
+    fn lock(&mut self, sequence: Sequence) {
         self.locked.entry(sequence).or_default();
         self.returned.remove(&sequence);
     }
@@ -64,11 +132,7 @@ impl Claim {
     }
 
     /// Returns the holder and the delivery number of the message, if it was locked with one.
-    pub(super) fn unlock(
-        &mut self,
-        sequence: Sequence,
-        returns: bool,
-    ) -> Option<(UnitOfWorkId, u64)> {
+    fn unlock(&mut self, sequence: Sequence, returns: bool) -> Option<(UnitOfWorkId, u64)> {
         if !returns {
             self.returned.remove(&sequence);
         }
@@ -80,10 +144,13 @@ impl Claim {
         Some((self.holder?.unit, delivery?))
     }
 
-    /// Returns whether the message overtakes one that was backed out.
-    pub(super) fn joined(&mut self, sequence: Sequence) -> bool {
+    fn joined(&mut self, sequence: Sequence) -> bool {
         self.prefetched.take_if(|last| *last == sequence);
         self.overtakes(sequence)
+    }
+
+    pub(super) fn returned_before(&self, sequence: Sequence) -> impl Iterator<Item = Sequence> {
+        self.returned.range(..sequence).copied()
     }
 
     fn overtakes(&self, sequence: Sequence) -> bool {

@@ -33,7 +33,7 @@ impl KeyHash {
         Some(Self::of_bytes(text.as_bytes()))
     }
 
-    fn of_bytes(bytes: &[u8]) -> Self {
+    pub(super) fn of_bytes(bytes: &[u8]) -> Self {
         Self(xxh3_64(bytes))
     }
 }

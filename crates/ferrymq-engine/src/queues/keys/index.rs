@@ -1,28 +1,21 @@
 //! The messages of one queue that have a key, and which of them gets may take.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::ops::Bound::{Excluded, Included};
+use std::collections::{BTreeSet, VecDeque};
 
 use ferrymq_types::{ObjectId, Position, Priority, Sequence, UnitOfWorkId};
 
 use super::backlog::Backlog;
-use super::claim::{Claim, Holder, Style};
+use super::claim::{Claim, Holder, Locks, Style};
 use super::hash::KeyHash;
+use super::offers::{Offer, Offers};
 use super::sessions::Sessions;
+use super::table::{KeyTable, Slot};
 use crate::api::State;
 use crate::entry::{Entry, Key};
 use crate::ordered::Ordered;
 use crate::queues::criteria::{Reach, Wanted};
 use crate::queues::facts::Woken;
 use crate::queues::ready_index::RestingMessages;
-
-/// The next message of a key, while a get may take it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Offer {
-    /// The only unit of work that may take it; `None` is any get.
-    to: Option<UnitOfWorkId>,
-    place: Key,
-}
 
 #[derive(Debug, Default)]
 struct KeyState {
@@ -32,7 +25,7 @@ struct KeyState {
     /// The removal of its earlier messages is durable with this write set.
     removed_at: Position,
     offer: Option<Offer>,
-    claim: Option<Box<Claim>>,
+    locks: Locks,
     /// The JMS consumer whose latest acknowledgement was for this key. It may still be processing that message.
     last_receiver: Option<UnitOfWorkId>,
 }
@@ -40,27 +33,27 @@ struct KeyState {
 impl KeyState {
     /// [`Offer::to`] for its next message, or `None` if the key is blocked.
     fn audience(&self) -> Option<Option<UnitOfWorkId>> {
-        match &self.claim {
-            Some(claim) => claim.next_receiver().map(Some),
-            None => Some(self.last_receiver),
+        if self.locks.is_empty() {
+            return Some(self.last_receiver);
         }
+        self.locks.claim()?.next_receiver().map(Some)
     }
 }
 
-/// A message with a key takes up to 32 bytes more than one without, and a key about 280.
+/// A message with a key takes about 32 bytes more than one without, and a key about 280.
 #[derive(Debug, Default)]
 pub(in crate::queues) struct KeyIndex {
     /// The available messages, blocked or not. They are apart from those without a key, so that no get passes over them.
     ready: RestingMessages,
-    key_of: Ordered<Sequence, KeyHash>,
-    /// The waiting messages that are not available.
-    withheld: BTreeSet<(KeyHash, Sequence)>,
-    keys: BTreeMap<KeyHash, KeyState>,
-    offers: BTreeSet<Offer>,
+    slots: Ordered<Sequence, Slot>,
+    /// The waiting messages that are not in `ready`.
+    withheld: BTreeSet<(Slot, Sequence)>,
+    keys: KeyTable<KeyState>,
+    offers: Offers,
     /// Offers that waiting gets have not heard of.
     new_offers: Vec<Key>,
     /// The busy keys that gets by id wait for, and whether one of them has changed.
-    awaited: BTreeSet<KeyHash>,
+    awaited: BTreeSet<Slot>,
     awaited_changed: bool,
     sessions: Sessions,
     /// The latest [`KeyState::removed_at`], which stands in for the keys that are forgotten.
@@ -86,142 +79,142 @@ impl KeyIndex {
     }
 
     pub(in crate::queues) fn contains(&self, sequence: Sequence) -> bool {
-        self.key_of.get(sequence).is_some()
+        self.slots.get(sequence).is_some()
     }
 
-    pub(super) fn key_of(&self, sequence: Sequence) -> Option<KeyHash> {
-        self.key_of.get(sequence).copied()
+    pub(super) fn slot_of(&self, sequence: Sequence) -> Option<Slot> {
+        let first = self.offers.slot_if_first(sequence);
+        first.or_else(|| self.slots.get(sequence).copied())
+    }
+
+    pub(super) fn slot_of_key(&self, key: Option<KeyHash>) -> Option<Slot> {
+        self.keys.find(key?)
     }
 
     fn state_of(&self, sequence: Sequence) -> Option<&KeyState> {
-        self.keys.get(self.key_of.get(sequence)?)
+        self.keys.get(self.slot_of(sequence)?)
     }
 
     /// Records the key of a message, before the queue places it.
     pub(super) fn add(&mut self, sequence: Sequence, key: KeyHash) {
-        if self.key_of.insert(sequence, key).is_none() {
-            let state = self.keys.entry(key).or_insert_with(|| KeyState {
-                removed_at: self.removed_at,
-                ..KeyState::default()
-            });
+        if self.contains(sequence) {
+            return;
+        }
+        let slot = self.keys.find_or_insert(key, || KeyState {
+            removed_at: self.removed_at,
+            ..KeyState::default()
+        });
+        self.slots.insert(sequence, slot);
+        if let Some(state) = self.keys.get_mut(slot) {
             state.messages = state.messages.saturating_add(1);
         }
     }
 
     /// Follows a message into its current state.
     pub(in crate::queues) fn track(&mut self, sequence: Sequence, entry: &Entry) {
-        let Some(key) = self.key_of(sequence) else {
+        let Some(slot) = self.slot_of(sequence) else {
             return;
         };
-        let Some(state) = self.keys.get_mut(&key) else {
+        let Some(state) = self.keys.get_mut(slot) else {
             return;
         };
         let is_scheduled = entry.state == State::Delayed && entry.backout_count == 0;
-        self.withheld.remove(&(key, sequence));
+        self.withheld.remove(&(slot, sequence));
         if entry.state == State::Locked {
             state.waiting.remove(sequence);
-            state.claim.get_or_insert_default().lock(sequence);
+            state.locks.lock(sequence);
         } else if entry.state == State::Uncommitted || is_scheduled {
             state.waiting.remove(sequence);
         } else {
             state.waiting.insert(sequence);
             if entry.state != State::Available {
-                self.withheld.insert((key, sequence));
+                self.withheld.insert((slot, sequence));
             }
-            self.unlock(key, sequence, true);
+            if let Some((unit, delivery)) = state.locks.unlock(sequence, true) {
+                self.sessions.settled(unit, delivery, None);
+            }
         }
-        self.refresh(key);
+        self.refresh(slot);
     }
 
     /// Forgets a message. Its removal is durable at `position`.
     pub(in crate::queues) fn remove(&mut self, sequence: Sequence, position: Position) {
-        let Some(key) = self.key_of.remove(sequence) else {
+        let Some(slot) = self.slots.remove(sequence) else {
+            return;
+        };
+        let Some(state) = self.keys.get_mut(slot) else {
             return;
         };
         self.removed_at = self.removed_at.max(position);
-        if let Some(state) = self.keys.get_mut(&key) {
-            state.messages = state.messages.saturating_sub(1);
-            state.removed_at = state.removed_at.max(position);
-            if !state
-                .claim
-                .as_ref()
-                .is_some_and(|claim| claim.has(sequence))
-            {
-                state.waiting.remove(sequence);
-                self.withheld.remove(&(key, sequence));
-            }
+        state.messages = state.messages.saturating_sub(1);
+        state.removed_at = state.removed_at.max(position);
+        state.waiting.remove(sequence);
+        self.withheld.remove(&(slot, sequence));
+        if let Some((unit, delivery)) = state.locks.unlock(sequence, false) {
+            self.acknowledged(slot, unit, delivery);
         }
-        self.unlock(key, sequence, false);
-        self.refresh(key);
+        self.refresh(slot);
     }
 
-    /// Takes a message out of the claim on its key. It `returns` to the queue, or is gone.
-    fn unlock(&mut self, key: KeyHash, sequence: Sequence, returns: bool) {
-        let Some(state) = self.keys.get_mut(&key) else {
-            return;
-        };
-        let unlocked = state
-            .claim
-            .as_mut()
-            .and_then(|claim| claim.unlock(sequence, returns));
-        state.claim.take_if(|claim| claim.is_empty());
-        let Some((unit, delivery)) = unlocked else {
-            return;
-        };
+    /// A JMS consumer without a transaction has consumed a message. It keeps that key, and releases the previous one.
+    fn acknowledged(&mut self, slot: Slot, unit: UnitOfWorkId, delivery: u64) {
         let before = self.sessions.last_key(unit);
-        self.sessions
-            .settled(unit, delivery, (!returns).then_some(key));
-        if self.sessions.last_key(unit) != before {
+        self.sessions.settled(unit, delivery, self.keys.key(slot));
+        if self.sessions.last_key(unit) != before
+            && let Some(state) = self.keys.get_mut(slot)
+        {
             state.last_receiver = Some(unit);
             self.release(before);
         }
     }
 
     fn release(&mut self, key: Option<KeyHash>) {
-        if let Some(key) = key
-            && let Some(state) = self.keys.get_mut(&key)
+        if let Some(slot) = self.slot_of_key(key)
+            && let Some(state) = self.keys.get_mut(slot)
         {
             state.last_receiver = None;
-            self.refresh(key);
+            self.refresh(slot);
         }
     }
 
     /// Brings the offer of a key up to date, and forgets a key that is unused.
-    fn refresh(&mut self, key: KeyHash) {
-        self.awaited_changed |= self.awaited.remove(&key);
-        let Some(state) = self.keys.get_mut(&key) else {
+    fn refresh(&mut self, slot: Slot) {
+        self.awaited_changed |= self.awaited.remove(&slot);
+        let Some(state) = self.keys.get_mut(slot) else {
             return;
         };
         let offer = state.audience().and_then(|to| {
-            let place = self.ready.locate(state.waiting.first()?)?;
+            let is_ready = |next: &Sequence| !self.withheld.contains(&(slot, *next));
+            let place = self.ready.locate(state.waiting.first().filter(is_ready)?)?;
             Some(Offer { to, place })
         });
-        let before = std::mem::replace(&mut state.offer, offer);
-        if state.messages == 0 && state.last_receiver.is_none() {
-            self.keys.remove(&key);
-        }
-        if before != offer {
-            if let Some(before) = before {
-                self.offers.remove(&before);
+        if state.offer != offer {
+            if let Some(before) = std::mem::replace(&mut state.offer, offer) {
+                self.offers.remove(before);
             }
-            self.offers.extend(offer);
-            self.new_offers.extend(offer.map(|offer| offer.place));
+            if let Some(offer) = offer {
+                self.offers.insert(offer, slot);
+                self.new_offers.push(offer.place);
+            }
+        }
+        if state.messages == 0 && state.last_receiver.is_none() {
+            self.keys.remove(slot);
         }
     }
 
     /// Indexes the available messages after a recovery, or a change of the delivery order.
     pub(in crate::queues) fn rebuild(&mut self) {
         self.ready.file_all();
-        for (sequence, key) in self.key_of.iter() {
-            if self.ready.locate(sequence).is_some()
-                && let Some(state) = self.keys.get_mut(key)
+        for (sequence, slot) in self.slots.iter() {
+            if self.ready.get(sequence).is_some()
+                && let Some(state) = self.keys.get_mut(*slot)
             {
                 state.waiting.insert(sequence);
             }
         }
-        let keys: Vec<KeyHash> = self.keys.keys().copied().collect();
-        for key in keys {
-            self.refresh(key);
+        let slots: Vec<Slot> = self.keys.slots().collect();
+        for slot in slots {
+            self.refresh(slot);
         }
         self.discard_new_offers();
     }
@@ -236,14 +229,20 @@ impl KeyIndex {
         woken: &mut VecDeque<Woken>,
         released: &mut BTreeSet<ObjectId>,
     ) {
-        released.extend(std::mem::take(&mut self.awaited_changed).then_some(queue));
-        woken.extend(self.new_offers.drain(..).map(|key| Woken {
-            queue,
-            key,
-            first: false,
-            priority: Priority::default(),
-            triggers: false,
-        }));
+        if std::mem::take(&mut self.awaited_changed) {
+            released.insert(queue);
+        }
+        for &key in &self.new_offers {
+            woken.push_back(Woken {
+                queue,
+                key,
+                first: false,
+                priority: Priority::default(),
+                triggers: false,
+                is_offer: true,
+            });
+        }
+        self.new_offers.clear();
     }
 
     /// The first message behind `after` that may be wanted and is none of `not`.
@@ -256,18 +255,7 @@ impl KeyIndex {
         let Reach::Get(unit) = wanted.reach else {
             return self.ready.find(wanted, after, not);
         };
-        let first = |to| {
-            let at = |place| Offer { to, place };
-            let from = after.map_or(Included(at(Key::FIRST)), |place| Excluded(at(place)));
-            let offers = self.offers.range((from, Included(at(Key::LAST))));
-            offers
-                .map(|offer| offer.place)
-                .find(|place| !not.contains(&place.sequence))
-        };
-        first(None)
-            .into_iter()
-            .chain(unit.and_then(|_| first(unit)))
-            .min()
+        self.offers.find(unit, after, not)
     }
 
     /// Whether order allows a get in `unit` to take this message, which it may have hidden in order to read it.
@@ -281,16 +269,17 @@ impl KeyIndex {
 
     /// Whether a get by id in `unit` must wait: the key of the message has another holder, or an earlier message that is not available.
     pub(super) fn is_busy_for(&self, sequence: Sequence, unit: Option<UnitOfWorkId>) -> bool {
-        self.key_of(sequence).is_some_and(|key| {
-            let claim = self.keys.get(&key).and_then(|state| state.claim.as_ref());
-            let mut earlier = self.withheld.range((key, Sequence::ZERO)..(key, sequence));
-            claim.is_some_and(|claim| unit.is_none() || claim.next_receiver() != unit)
-                || earlier.next().is_some()
+        self.slot_of(sequence).is_some_and(|slot| {
+            let locked = self.keys.get(slot).filter(|state| !state.locks.is_empty());
+            let mut earlier = self
+                .withheld
+                .range((slot, Sequence::ZERO)..(slot, sequence));
+            locked.is_some_and(|state| state.audience() != Some(unit)) || earlier.next().is_some()
         })
     }
 
     pub(super) fn await_key_of(&mut self, sequence: Sequence) {
-        self.awaited.extend(self.key_of(sequence));
+        self.awaited.extend(self.slot_of(sequence));
     }
 
     /// Whether only a get by id may take this message.
@@ -315,50 +304,51 @@ impl KeyIndex {
         holder: Holder,
         drains: bool,
     ) -> bool {
-        let claim = || {
-            self.state_of(sequence)
-                .and_then(|state| state.claim.as_deref())
-        };
+        let locks = || self.state_of(sequence).map(|state| &state.locks);
         match holder.style {
             Style::Pulls | Style::Prefetches => false,
-            Style::JmsTransacted => claim().is_some_and(Claim::has_prefetched),
-            Style::JmsAcknowledged => !drains && claim().is_some(),
+            Style::JmsTransacted => locks()
+                .and_then(Locks::claim)
+                .is_some_and(Claim::has_prefetched),
+            Style::JmsAcknowledged => !drains && locks().is_some_and(|it| !it.is_empty()),
         }
     }
 
     /// Records who has just locked a message. Returns whether the message has a key.
     pub(super) fn claim(&mut self, sequence: Sequence, holder: Holder) -> bool {
-        let Some(key) = self.key_of(sequence) else {
+        let Some(slot) = self.slot_of(sequence) else {
             return false;
         };
         if let Some(claim) = self
             .keys
-            .get_mut(&key)
-            .and_then(|state| state.claim.as_mut())
+            .get_mut(slot)
+            .and_then(|state| state.locks.claim_mut())
         {
             let delivery =
                 (holder.style == Style::JmsAcknowledged).then(|| self.sessions.delivered(holder));
             claim.assign(sequence, holder, delivery);
         }
-        self.refresh(key);
+        self.refresh(slot);
         true
+    }
+
+    pub(super) fn claim_of(&self, sequence: Sequence) -> Option<&Claim> {
+        self.state_of(sequence)?.locks.claim()
     }
 
     /// A prefetched message has joined a transaction. Returns whether it overtakes a message that was backed out.
     pub(super) fn joined(&mut self, sequence: Sequence) -> bool {
-        let state = self
-            .key_of(sequence)
-            .and_then(|key| self.keys.get_mut(&key));
-        state
-            .and_then(|state| state.claim.as_mut())
-            .is_some_and(|claim| claim.joined(sequence))
+        self.slot_of(sequence)
+            .and_then(|slot| self.keys.get_mut(slot))
+            .is_some_and(|state| state.locks.joined(sequence))
     }
 
     /// A consumer has found nothing. If a message is reserved for it, its selector has refused that, and others may take it.
     pub(super) fn declined(&mut self, unit: UnitOfWorkId) {
         let key = self.sessions.last_key(unit);
-        if key
-            .and_then(|key| self.keys.get(&key))
+        if self
+            .slot_of_key(key)
+            .and_then(|slot| self.keys.get(slot))
             .is_some_and(|state| state.offer.is_some())
         {
             self.sessions.forget_last_key(unit);
@@ -385,17 +375,17 @@ impl KeyIndex {
     }
 
     /// Estimates how many messages a new one overtakes because their keys have longer backlogs than its own.
-    pub(super) fn overtaken_by(&self, key: Option<KeyHash>) -> u64 {
-        let turns = key
-            .and_then(|key| self.keys.get(&key))
+    pub(super) fn overtaken_by(&self, slot: Option<Slot>) -> u64 {
+        let turns = slot
+            .and_then(|slot| self.keys.get(slot))
             .map_or(1, |state| state.messages);
-        (self.key_of.len() as u64).saturating_sub(turns.saturating_mul(self.keys.len() as u64))
+        (self.slots.len() as u64).saturating_sub(turns.saturating_mul(self.keys.len() as u64))
     }
 
     #[cfg(test)]
     pub(super) fn is_empty(&self) -> bool {
-        self.keys.is_empty()
-            && self.key_of.is_empty()
+        self.keys.slots().next().is_none()
+            && self.slots.is_empty()
             && self.withheld.is_empty()
             && self.offers.is_empty()
     }

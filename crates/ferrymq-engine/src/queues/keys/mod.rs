@@ -11,8 +11,10 @@ mod backlog;
 mod claim;
 mod hash;
 mod index;
+mod offers;
 mod scan;
 mod sessions;
+mod table;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -25,6 +27,7 @@ use super::criteria::{Reach, Wanted};
 use super::facts::Woken;
 use super::ready_index::RestingMessages;
 use super::{QueueState, Queues};
+use crate::api::State;
 use crate::entry::Key;
 use hash::KeyHash;
 use scan::Scan;
@@ -118,6 +121,18 @@ impl QueueState {
             .is_some_and(|(keys, holder)| keys.awaits_settlement(sequence, holder, drains))
     }
 
+    /// Whether an earlier message of its key has returned while this one was locked. One that is being moved away, or has expired by
+    /// `expired_by`, does not count.
+    pub(crate) fn overtakes_returned(&self, sequence: Sequence, expired_by: Timestamp) -> bool {
+        let claim = self.keys.as_ref().and_then(|keys| keys.claim_of(sequence));
+        claim.is_some_and(|claim| {
+            claim
+                .returned_before(sequence)
+                .filter_map(|earlier| self.entry(earlier))
+                .any(|entry| entry.state != State::Fetching && !entry.is_expired(expired_by))
+        })
+    }
+
     /// Whether a JMS consumer without a transaction has settled nothing for a second.
     pub(crate) fn is_quiet(&self, holder: Option<Holder>) -> bool {
         (self.keys.as_ref().zip(holder))
@@ -133,10 +148,9 @@ impl QueueState {
 
     /// About how many messages are delivered before one that is put now.
     pub(crate) fn backlog_of_put(&self, descriptor: &MessageDescriptor) -> u64 {
-        let overtaken = self
-            .keys
-            .as_ref()
-            .map_or(0, |keys| keys.overtaken_by(self.key_hash(descriptor)));
+        let overtaken = self.keys.as_ref().map_or(0, |keys| {
+            keys.overtaken_by(keys.slot_of_key(self.key_hash(descriptor)))
+        });
         self.depth().saturating_sub(overtaken)
     }
 
@@ -145,7 +159,7 @@ impl QueueState {
         let overtaken = self
             .keys
             .as_ref()
-            .map_or(0, |keys| keys.overtaken_by(keys.key_of(sequence)));
+            .map_or(0, |keys| keys.overtaken_by(keys.slot_of(sequence)));
         self.depth().saturating_sub(overtaken).saturating_sub(1)
     }
 
@@ -188,21 +202,6 @@ impl Queues {
         let result = update(keys);
         keys.announce(queue, &mut self.woken, &mut self.released);
         Some(result)
-    }
-
-    /// How many messages have become available without the waiting gets having heard of them.
-    pub(crate) fn announced(&self) -> usize {
-        self.woken.len()
-    }
-
-    /// Those of `queue` behind the first `count`, for a get that is running and so is not told.
-    pub(crate) fn announced_since(
-        &self,
-        count: usize,
-        queue: ObjectId,
-    ) -> impl Iterator<Item = Key> {
-        let later = self.woken.iter().skip(count);
-        later.filter(move |it| it.queue == queue).map(|it| it.key)
     }
 
     /// Records who has just locked a message, if that holder may get more of its key.

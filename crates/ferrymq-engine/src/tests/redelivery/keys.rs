@@ -1,7 +1,9 @@
 //! Order per key, case by case. The first letter of a message's text is its key, and `-` is none.
 
 use ferrymq_objects::{Queue, TriggerType};
-use ferrymq_types::{AttributeValue, Priority, Properties, Property, PropertyValue, Sequence};
+use ferrymq_types::{
+    AttributeValue, Priority, Properties, Property, PropertyValue, Sequence, UnitOfWorkId,
+};
 
 use super::exact_undo::{PURGE, operate, undo};
 use super::moves::request;
@@ -146,31 +148,36 @@ fn a_get_by_id_passes_an_abandoned_message_but_waits_for_one_in_use() {
     }
 }
 
+/// The get of a consumer that wants every key but `c`.
+fn selecting(w: &mut World, syncpoint: Option<UnitOfWorkId>) -> Get {
+    let selector = ferrymq_selector::Selector::parse("JMSXGroupID <> 'c'").unwrap();
+    let open = Request::Open {
+        selector: Some(selector.into()),
+        name: ObjectName::local(queue_name("A")),
+        options: SHARED,
+        dynamic_name: None,
+    };
+    let Ok(Reply::Opened(opened)) = w.answer(C1, open).1 else {
+        panic!("not opened")
+    };
+    Get {
+        many: Some(Many {
+            messages_max: 100,
+            bytes_max: u64::MAX,
+        }),
+        wait_until: w.until(60 * SECOND),
+        syncpoint,
+        source: crate::Source::Handle(opened.handle),
+        ..get("A")
+    }
+}
+
 #[test]
 fn regression_a_selector_does_not_change_the_order_of_a_batch() {
     for (syncpoint, expected) in [(None, "a1 a2 b1"), (Some(unit(1)), "a1")] {
         let mut w = ordered("");
         jms(&mut w, 1, false);
-        let selector = ferrymq_selector::Selector::parse("JMSXGroupID <> 'c'").unwrap();
-        let open = Request::Open {
-            selector: Some(selector.into()),
-            name: ObjectName::local(queue_name("A")),
-            options: SHARED,
-            dynamic_name: None,
-        };
-        let Ok(Reply::Opened(opened)) = w.answer(C1, open).1 else {
-            panic!("not opened")
-        };
-        let waiting = Get {
-            many: Some(Many {
-                messages_max: 100,
-                bytes_max: u64::MAX,
-            }),
-            wait_until: w.until(60 * SECOND),
-            syncpoint,
-            source: crate::Source::Handle(opened.handle),
-            ..get("A")
-        };
+        let waiting = selecting(&mut w, syncpoint);
         // Its walk reaches the end of the queue, and stays there between its requests.
         let request = w.ask(C1, Request::Get(waiting.clone()));
         for text in ["z0", "a1", "a2", "c1", "b1"] {
@@ -180,6 +187,59 @@ fn regression_a_selector_does_not_change_the_order_of_a_batch() {
         let request = w.ask(C1, Request::Get(waiting));
         assert_eq!(texts(&w, request), expected);
     }
+}
+
+#[test]
+fn regression_a_waiting_selector_gets_the_puts_of_a_commit_in_order() {
+    let mut w = ordered("");
+    let waiting = selecting(&mut w, None);
+    let request = w.ask(C1, Request::Get(waiting));
+    w.begin(C1, unit(1));
+    for text in ["a1", "b1", "c1", "a2"] {
+        w.put(Put {
+            syncpoint: Some(unit(1)),
+            ..keyed("A", text)
+        });
+    }
+    w.commit(C1, unit(1));
+    assert_eq!(texts(&w, request), "a1 b1 a2");
+}
+
+#[test]
+fn regression_a_selector_gets_keys_that_one_commit_frees_in_order() {
+    for is_waiting in [true, false] {
+        let mut w = ordered("a1 b1 b2 a2");
+        prefetch(&mut w, "A", 1);
+        w.put(keyed("A", "z1"));
+        let next = selecting(&mut w, None);
+        let ask = |w: &mut World| w.ask(C1, Request::Get(next.clone()));
+        let first = ask(&mut w);
+        assert_eq!(texts(&w, first), "z1");
+        let waiting = is_waiting.then(|| ask(&mut w));
+        w.commit(C1, unit(1));
+        let second = waiting.unwrap_or_else(|| ask(&mut w));
+        assert_eq!(texts(&w, second), "b2 a2");
+    }
+}
+
+#[test]
+fn regression_a_selector_finds_the_successor_of_a_message_that_it_expires() {
+    let mut w = ordered("");
+    let mut expiring = keyed("A", "a1");
+    expiring.descriptor.expires_at = w.until(SECOND);
+    w.put(expiring);
+    prefetch(&mut w, "A", 1);
+    w.put(keyed("A", "a2"));
+    w.put(keyed("A", "z1"));
+    let next = selecting(&mut w, None);
+    let first = w.ask(C1, Request::Get(next.clone()));
+    assert_eq!(texts(&w, first), "z1");
+    w.back_out(C1, unit(1));
+    w.put(keyed("A", "b1"));
+    // Without a tick, so that the get meets the expired message.
+    w.now = w.now.saturating_add(2 * SECOND);
+    let second = w.ask(C1, Request::Get(next));
+    assert_eq!(texts(&w, second), "a2 b1");
 }
 
 #[test]
@@ -266,7 +326,7 @@ fn nothing_overtakes_the_message_of_a_jms_listener_that_throws() {
 
 #[test]
 fn a_jms_consumer_that_acknowledges_in_batches_gets_more_only_when_it_drains() {
-    let mut w = ordered("a1 a2");
+    let mut w = ordered("a1 a2 a3");
     jms(&mut w, 1, false);
     expect(&mut w, 1, "a1");
     let many = Some(Many {
@@ -284,7 +344,6 @@ fn a_jms_consumer_that_acknowledges_in_batches_gets_more_only_when_it_drains() {
     assert_eq!(texts(&w, drain), "a2");
 
     let (next, other) = (fetch(&mut w, "A", 1), prefetch(&mut w, "A", 2));
-    w.put(keyed("A", "a3"));
     w.put(keyed("A", "a4"));
     tick_for(&mut w, 2 * SECOND);
     assert!(matches!(
@@ -299,6 +358,39 @@ fn a_jms_consumer_that_acknowledges_in_batches_gets_more_only_when_it_drains() {
     let next = fetch(&mut w, "A", 1);
     w.put(keyed("A", "a5"));
     assert_eq!(texts(&w, next), "");
+}
+
+#[test]
+fn a_jms_acknowledgement_overtakes_a_returned_message_only_if_that_expires() {
+    for (lifetime, refusal) in [(60 * SECOND, Some(ReasonCode::BACKED_OUT)), (SECOND, None)] {
+        let mut w = ordered("");
+        let mut first = keyed("A", "a1");
+        first.descriptor.expires_at = w.until(lifetime);
+        w.put(first);
+        w.put(keyed("A", "a2"));
+        jms(&mut w, 1, false);
+        let a1 = expect(&mut w, 1, "a1");
+        let drain = Get {
+            many: Some(Many {
+                messages_max: 9,
+                bytes_max: u64::MAX,
+            }),
+            syncpoint: Some(unit(1)),
+            ..get("A")
+        };
+        let drain = w.ask(C1, Request::Get(drain));
+        settle(&mut w, 1, a1, Settlement::BackOut(None));
+        let acknowledge = Request::Settle {
+            of: unit(1),
+            messages: fetched(&w, drain),
+            settlement: ACKNOWLEDGE,
+            cause: None,
+        };
+        assert_eq!(
+            w.answer(C1, acknowledge).1.err().map(|why| why.reason),
+            refusal
+        );
+    }
 }
 
 #[test]

@@ -280,15 +280,20 @@ impl Run {
                 }
                 Settlement::Commit(None)
             };
-            self.w.done(
-                c.connection,
-                Request::Settle {
-                    of: c.unit,
-                    messages: vec![message],
-                    settlement,
-                    cause: None,
-                },
-            );
+            let settle = Request::Settle {
+                of: c.unit,
+                messages: vec![message],
+                settlement,
+                cause: None,
+            };
+            if let Err(why) = self.w.answer(c.connection, settle).1 {
+                assert_eq!(
+                    (why.reason, c.style),
+                    (ReasonCode::BACKED_OUT, Style::JmsAcknowledged)
+                );
+                assert!(self.messages_of(key)[0].0 < message, "it overtakes nothing");
+                return self.w.disconnect(c.connection);
+            }
         }
         self.consumers.push(c);
     }

@@ -9,7 +9,7 @@ use ferrymq_amqp::{AttachRequest, Command, CommandError, Error, LinkId};
 use ferrymq_engine::{Browse, BrowseStep, Get, Got, HandleId, InputUse, PropertyOption, Source};
 use ferrymq_proto::status::CallError;
 use ferrymq_types::amqp::JmsView;
-use ferrymq_types::{ReasonCode, Timestamp};
+use ferrymq_types::{Priority, ReasonCode, Timestamp};
 
 use super::Peer;
 use super::calls::{Calls, Pending};
@@ -59,8 +59,8 @@ pub(super) struct Consumer {
     unsettled_max: u32,
     /// Without effect for other clients.
     buffer: JmsBuffer,
-    /// A look may find further messages of the keys that it holds.
-    may_have_more: bool,
+    /// It has waited for a key that it holds, and has fetched nothing since.
+    is_stalled: bool,
     measured: Option<Measured>,
 }
 
@@ -113,7 +113,7 @@ impl Consumer {
             unsettled: Unsettled::new(is_qpid_jms, request.is_transacted),
             unsettled_max: caller.unsettled_max(),
             buffer,
-            may_have_more: true,
+            is_stalled: false,
             measured: size_max.map(Measured::new),
         }
     }
@@ -164,15 +164,17 @@ impl Consumer {
     pub(super) fn note_outcome(&mut self, tag: u64, joins: bool) {
         let is_oldest = !self.unsettled.has_any_before(tag);
         self.buffer.note_outcome(joins, is_oldest);
-        self.is_paused &= self.buffer.probe().is_none();
+        self.is_paused &= !self.is_stalled;
     }
 
     /// It holds the key of its next message. A probe tells whether it waits for that message, or still works on an earlier one.
-    pub(super) const fn await_settlement(&mut self, may_probe: bool) {
+    pub(super) fn await_settlement(&mut self, may_probe: bool, now: Timestamp) {
         self.fetch = None;
-        self.may_have_more = true;
-        if !self.drains && !self.buffer.is_batching() {
-            self.is_paused = true;
+        if !self.drains {
+            let may_probe = may_probe && !self.buffer.defer_probe(now);
+            // Without the pause it would spin on a message that must be delivered alone.
+            self.is_paused = self.is_stalled || !may_probe;
+            self.is_stalled = true;
             if may_probe {
                 self.buffer.request_probe();
             }
@@ -184,11 +186,45 @@ impl Consumer {
         self.buffer.delays_probe()
             || self.buffer.wants_probe(self.credit)
             || self.unsettled.has_deferred()
+            || self.has_message_as_probe()
     }
 
-    pub(super) const fn probe_settled(&mut self, proves_batching: bool) {
-        self.buffer.probe_settled(proves_batching);
+    pub(super) fn probe_settled(&mut self, proves_batching: bool) {
+        self.buffer
+            .probe_settled(proves_batching, self.unsettled.last_tag());
         self.is_paused &= !proves_batching;
+    }
+
+    /// Whether a message that was sent as a probe awaits its outcome.
+    pub(super) fn has_message_as_probe(&self) -> bool {
+        self.buffer
+            .probe()
+            .is_some_and(|tag| self.unsettled.contains(tag))
+    }
+
+    /// Nothing is sent behind a probe for a batch: its outcome must prove that the buffer is empty.
+    fn awaits_probe(&self) -> bool {
+        self.unsettled.is_jms_without_transaction() && self.buffer.probe().is_some() && !self.drains
+    }
+
+    /// Whether the `receive` that drains has its message. A further one of the same key would stay in the buffer, and overtake a
+    /// message that the application releases.
+    fn drain_has_message(&self, peer: &Peer<'_>) -> bool {
+        self.drains
+            && self.mode == Mode::Settles
+            && self.unsettled.is_jms_without_transaction()
+            && self.buffer.has_message(
+                peer.connection.in_flight(self.link),
+                self.unsettled.last_tag(),
+            )
+    }
+
+    fn is_drain_answered(&self, has_message: bool) -> bool {
+        if has_message {
+            return !self.buffer.is_probe_deferred();
+        }
+        // The client may be about to skip that message. If it has not by its next drain, the application has received it.
+        self.has_message_as_probe() && !self.buffer.has_probe_met_drain()
     }
 
     pub(super) const fn removed(&mut self) {
@@ -209,7 +245,10 @@ impl Consumer {
 
     pub(super) fn fetched(&mut self, mut messages: Vec<Got>, now: Timestamp) {
         self.is_empty = self.fetch.take() == Some(Fetch::Looks) && messages.is_empty();
-        self.may_have_more = !messages.is_empty();
+        self.is_stalled &= messages.is_empty();
+        if self.buffer.is_batching() && !messages.is_empty() {
+            self.buffer.request_probe();
+        }
         for got in &mut messages {
             // Its queue keeps expired messages, as a backout queue does. A client would drop it. A dead letter is sent without its expiry.
             let expires_at = got.message.descriptor.expires_at;
@@ -240,6 +279,13 @@ impl Consumer {
         for sequence in self.unsettled.take_deferred() {
             calls.settle((self.link, self.call), sequence, Decision::UNSEEN, None);
         }
+        if self.has_message_as_probe() {
+            // No fetch is under way that could report the idle timeout. This call returns no message, and fails after it.
+            calls.ask(
+                Decision::UNSEEN.into_call(self.call, Vec::new()),
+                Pending::Settle(self.link, Vec::new()),
+            );
+        }
         self.is_paused = false;
         self.buffer.note_pause();
     }
@@ -258,9 +304,7 @@ impl Consumer {
     /// # Errors
     /// The link must be detached.
     pub(super) fn serve(&mut self, peer: &mut Peer<'_>, calls: &mut Calls) -> Result<(), Error> {
-        if self.buffer.wants_probe(self.credit) {
-            self.send_probe(peer);
-        }
+        let last_tag = self.unsettled.last_tag();
         let sent = if self.measured.is_some() {
             self.send_measured(peer, calls)
         } else {
@@ -273,12 +317,19 @@ impl Consumer {
             }
         }
         sent?;
+        let has_sent = self.unsettled.last_tag() != last_tag;
+        // The message of a drain has the first claim on its credit.
+        let must_wait = self.drains && self.buffer.is_batching() && !has_sent;
+        if self.buffer.wants_probe(self.credit) && !must_wait {
+            self.send_probe(peer, has_sent);
+        }
         if self.measured.as_ref().is_some_and(Measured::awaits_removal) {
             return Ok(());
         }
         let unsettled_max = self.unsettled_max.min(self.buffer.unsettled_max());
         let room = unsettled_max.saturating_sub(self.unsettled.count());
         let wanted = peer.connection.credit(self.link).min(room);
+        let has_message = self.drain_has_message(peer);
         match self.fetch {
             Some(Fetch::Waits(asked)) if self.drains || asked > self.credit => {
                 self.fetch = Some(Fetch::Interrupted);
@@ -288,30 +339,40 @@ impl Consumer {
                 });
             }
             Some(_) => {}
-            None if self.drains && (self.is_empty || wanted == 0) => {
+            None if self.drains
+                && (self.is_empty || wanted == 0 || self.is_drain_answered(has_message)) =>
+            {
                 // Under back pressure this fails, and the drain is reported again.
                 let drained = peer.connection.command(Command::Drained(self.link));
                 if drained.is_ok() {
                     self.set_credit(0, false);
+                    self.buffer.note_drained(has_message, peer.caller.now());
                 }
             }
-            None if wanted > 0 && self.unsent.is_empty() && !self.is_paused => {
-                self.ask_for(wanted, calls)
+            None if wanted > 0
+                && self.unsent.is_empty()
+                && !self.is_paused
+                && !self.awaits_probe() =>
+            {
+                self.ask_for(wanted, has_message, calls)
             }
             None => {}
         }
         Ok(())
     }
 
-    fn send_probe(&mut self, peer: &mut Peer<'_>) {
+    fn send_probe(&mut self, peer: &mut Peer<'_>, follows_message: bool) {
         let (link, tag) = (self.link, self.unsettled.next_tag());
+        let lowest = Some(Priority::default());
+        let copy = self.buffer.copy_for_probe();
+        let payload = copy.map(|mut got| self.presenter.payload(&mut got, lowest, peer.caller));
         if peer
             .connection
-            .command(Command::Probe { link, tag })
+            .command(Command::Probe { link, tag, payload })
             .is_ok()
         {
             self.credit = self.credit.saturating_sub(1);
-            self.buffer.probe_sent(tag);
+            self.buffer.probe_sent(tag, follows_message);
         }
     }
 
@@ -334,7 +395,7 @@ impl Consumer {
             .iter_mut()
             .take(peer.connection.credit(link) as usize)
         {
-            match measured.push(self.presenter.payload(got, peer.caller)) {
+            match measured.push(self.presenter.payload(got, None, peer.caller)) {
                 Ok(()) => fitting.push(got.sequence),
                 Err(error) if fitting.is_empty() => return Err(error),
                 Err(_) => break,
@@ -356,7 +417,12 @@ impl Consumer {
         {
             let tag = self.unsettled.next_tag();
             let expires_at = told_expiry(&got, peer.caller);
-            let payload = self.presenter.payload(&mut got, peer.caller);
+            let is_probe =
+                self.buffer.is_fetching_probe() && (!self.drains || self.drain_has_message(peer));
+            // A client that orders its buffer by priority must reach the probe last.
+            let own = got.message.descriptor.priority;
+            let priority = is_probe.then(|| self.unsettled.lowest_priority().unwrap_or(own));
+            let payload = self.presenter.payload(&mut got, priority, peer.caller);
             let (link, size) = (self.link, payload.size());
             match peer
                 .connection
@@ -373,15 +439,26 @@ impl Consumer {
                 }
             }
             if self.mode == Mode::Settles {
-                self.unsettled.insert(tag, &got, expires_at);
+                if is_probe {
+                    self.unsettled.insert_probe(tag, &got);
+                    self.buffer.probe_sent(tag, false);
+                } else {
+                    self.unsettled.insert(tag, &got, expires_at);
+                }
+                self.buffer
+                    .note_delivery(got, self.unsettled.is_jms_without_transaction());
             }
         }
         Ok(())
     }
 
-    fn ask_for(&mut self, messages: u32, calls: &mut Calls) {
-        let continues_batch = self.buffer.is_batching() && self.may_have_more;
-        let waits = !self.drains && !continues_batch;
+    fn ask_for(&mut self, messages: u32, drain_has_message: bool, calls: &mut Calls) {
+        let waits = !self.buffer.begin_fetch(self.drains, drain_has_message);
+        let messages = if self.buffer.is_fetching_probe() {
+            1
+        } else {
+            messages
+        };
         let Mode::Browses(handle) = self.mode else {
             self.fetch = Some(if waits {
                 Fetch::Waits(messages)

@@ -6,8 +6,23 @@
 //! - Without a transaction, the application has them, and acknowledges in batches.
 //! - With one, the client has dropped them. A `rollback()` of work from before a reconnect clears the buffer and releases nothing.
 //!   A new session that begins with a rollback sends the same frames, and keeps its buffer.
+//!
+//! With `jms.localMessageExpiry=false` the application receives a probe, and no frame reveals that option. A probe is therefore a
+//! message of the queue, until the consumer has skipped one.
+//!
+//! A `receive` that finds the buffer empty drains the link, takes what has arrived by then, and returns.
+
+use std::time::Duration;
 
 use ferrymq_amqp::LinkId;
+use ferrymq_engine::Got;
+use ferrymq_types::Timestamp;
+
+/// A longer body would count against the memory for reads for as long as it is kept.
+const COPY_LENGTH_LIMIT: usize = 64 * 1024;
+
+/// For how long after a drain the next one is expected.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Pauses of half a second before a doubt is probed. A consumer that has kept its buffer settles a message meanwhile, and gets no probe.
 const PROBE_DELAY: u8 = 10;
@@ -21,6 +36,29 @@ enum Trust {
     MayBeRestored,
     /// It may have dropped its deliveries. It gets no more, because those would overtake them.
     InDoubt { is_full: bool },
+}
+
+/// How far a consumer without a transaction is on the way to a further message of a key that it holds.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+enum Further {
+    #[default]
+    No,
+    /// That message is to be fetched as a probe.
+    Wanted,
+    /// The next message that is sent is that probe.
+    Fetched,
+    /// The application is asking for a message, and its buffer is empty.
+    Allowed,
+}
+
+/// A probe that awaits its outcome.
+#[derive(Debug, Clone, Copy)]
+struct Probe {
+    tag: u64,
+    /// It was sent together with the message before it.
+    follows_message: bool,
+    /// A drain has ended with nothing but this probe. That `receive` returns null even if it skips the probe.
+    has_met_drain: bool,
 }
 
 /// An earlier consumer of the session, with which a consumer shares its keys.
@@ -38,9 +76,15 @@ pub(super) struct JmsBuffer {
     trust: Trust,
     /// The pauses until a probe is due.
     probe_in: Option<u8>,
-    /// The tag of the probe that awaits its outcome.
-    probe: Option<u64>,
-    /// It has asked for a message without acknowledging the one before.
+    probe: Option<Probe>,
+    /// The probe is to follow the message of the next drain.
+    is_probe_deferred: bool,
+    drained_at: Option<Timestamp>,
+    further: Further,
+    /// Its first short delivery, for as long as a doubt can arise. A copy of it probes that doubt.
+    first: Option<Box<Got>>,
+    has_settled: bool,
+    /// It has skipped a probe without acknowledging the message before it.
     is_batching: bool,
     /// It has received a message in the open transaction.
     has_joined: bool,
@@ -58,6 +102,8 @@ impl JmsBuffer {
                 Trust::Reliable
             },
             is_batching: predecessor.is_some_and(|it| it.is_batching),
+            // Its buffer is empty, but its application may not be asking yet.
+            probe_in: predecessor.filter(|it| it.is_batching).map(|_| 0),
             predecessor,
             ..Self::default()
         }
@@ -112,6 +158,10 @@ impl JmsBuffer {
     pub(super) fn note_declare(&mut self, had_transaction: bool, credit: u32, unsettled: u32) {
         self.has_joined = false;
         self.is_batching = false;
+        self.withdraw_further();
+        if !had_transaction {
+            self.probe_in = None;
+        }
         let may_be_restored = self.trust == Trust::MayBeRestored;
         if unsettled > 0 && (!had_transaction || (may_be_restored && credit == 0)) {
             self.trust = Trust::InDoubt {
@@ -126,6 +176,7 @@ impl JmsBuffer {
     /// The client has settled a message. If that was its oldest, it has dropped none.
     pub(super) fn note_outcome(&mut self, joins: bool, is_oldest: bool) {
         self.has_joined |= joins;
+        self.withdraw_further();
         if matches!(self.trust, Trust::InDoubt { .. }) && self.probe.is_none() {
             self.probe_in = (!is_oldest).then_some(0);
         }
@@ -134,10 +185,104 @@ impl JmsBuffer {
         }
     }
 
-    pub(super) const fn request_probe(&mut self) {
-        if self.probe.is_none() {
-            self.probe_in = Some(0);
+    fn withdraw_further(&mut self) {
+        self.is_probe_deferred = false;
+        if self.further != Further::Fetched {
+            self.further = Further::No;
         }
+    }
+
+    /// Whether the `receive` that drains will find a message. `in_flight` deliveries had not arrived when it sent the drain.
+    pub(super) fn has_message(&self, in_flight: u32, last_tag: u64) -> bool {
+        match self.probe.filter(|it| it.tag == last_tag) {
+            // It has not skipped the probe, so both arrived just after it had looked into the buffer.
+            Some(probe) if in_flight == 0 => probe.follows_message,
+            Some(_) => in_flight > 1,
+            None => in_flight > 0,
+        }
+    }
+
+    pub(super) fn note_drained(&mut self, has_message: bool, now: Timestamp) {
+        self.drained_at = Some(now);
+        self.withdraw_further();
+        if let Some(probe) = &mut self.probe {
+            probe.follows_message = false;
+            probe.has_met_drain |= !has_message;
+        }
+    }
+
+    pub(super) fn has_probe_met_drain(&self) -> bool {
+        self.probe.is_some_and(|it| it.has_met_drain)
+    }
+
+    /// Defers the first probe of a consumer that polls, and returns whether it did. A `receive` whose drain crossed that probe would
+    /// skip the message that it asks for, and return null.
+    pub(super) fn defer_probe(&mut self, now: Timestamp) -> bool {
+        // With one credit a drain has no room for the probe, which must then be sent while a `receive` waits.
+        let interval = if self.size > 1 {
+            POLL_INTERVAL
+        } else {
+            POLL_INTERVAL / 10
+        };
+        let polls = self
+            .drained_at
+            .is_some_and(|at| (at..at.saturating_add(interval)).contains(&now));
+        self.is_probe_deferred = polls && !self.is_batching && self.probe.is_none();
+        self.is_probe_deferred
+    }
+
+    pub(super) const fn is_probe_deferred(&self) -> bool {
+        self.is_probe_deferred
+    }
+
+    pub(super) fn note_delivery(&mut self, got: Got, has_no_transaction: bool) {
+        self.further = Further::No;
+        let may_doubt = has_no_transaction || self.trust == Trust::MayBeRestored;
+        if may_doubt
+            && !self.has_settled
+            && self.first.is_none()
+            && got.message.data_length() < COPY_LENGTH_LIMIT
+        {
+            self.first = Some(Box::new(got));
+        }
+    }
+
+    pub(super) fn forget_first(&mut self) {
+        self.has_settled = true;
+        if self.probe_in.is_none() || self.is_batching {
+            self.first = None;
+        }
+    }
+
+    /// The message that a due probe carries, marked as redelivered. Without one, the probe is empty.
+    pub(super) fn copy_for_probe(&self) -> Option<Got> {
+        let mut copy = self.first.as_deref().filter(|_| !self.is_batching)?.clone();
+        copy.backout_count = copy.backout_count.saturating_add(1);
+        Some(copy)
+    }
+
+    /// Asks whether the application waits for a further message.
+    pub(super) const fn request_probe(&mut self) {
+        match (self.probe, self.is_batching) {
+            (Some(_), _) => {}
+            (None, true) => self.probe_in = Some(0),
+            (None, false) => self.further = Further::Wanted,
+        }
+    }
+
+    /// A fetch begins. Returns whether it may take a further message of a key that the consumer holds.
+    /// A drain that `has_message` fetches only its deferred probe.
+    pub(super) fn begin_fetch(&mut self, drains: bool, has_message: bool) -> bool {
+        let further = std::mem::take(&mut self.further);
+        if has_message || (further == Further::Wanted && !drains) {
+            self.is_probe_deferred = false;
+            self.further = Further::Fetched;
+        }
+        drains || matches!(further, Further::Wanted | Further::Allowed)
+    }
+
+    pub(super) fn is_fetching_probe(&self) -> bool {
+        self.further == Further::Fetched
     }
 
     pub(super) fn delays_probe(&self) -> bool {
@@ -157,25 +302,50 @@ impl JmsBuffer {
         self.trust == Trust::InDoubt { is_full: true }
     }
 
-    pub(super) const fn probe(&self) -> Option<u64> {
-        self.probe
+    pub(super) fn probe(&self) -> Option<u64> {
+        self.probe.map(|it| it.tag)
     }
 
-    pub(super) const fn probe_sent(&mut self, tag: u64) {
-        self.probe = Some(tag);
+    pub(super) const fn probe_sent(&mut self, tag: u64, follows_message: bool) {
+        self.probe = Some(Probe {
+            tag,
+            follows_message,
+            has_met_drain: false,
+        });
         self.probe_in = None;
     }
 
-    pub(super) const fn probe_settled(&mut self, proves_batching: bool) {
-        self.probe = None;
+    pub(super) fn probe_settled(&mut self, proves_batching: bool, last_tag: u64) {
+        let is_waiting = self
+            .probe
+            .take()
+            .is_some_and(|it| it.tag == last_tag && !it.has_met_drain);
         self.trust = Trust::Reliable;
         self.is_batching |= proves_batching;
+        if proves_batching && is_waiting {
+            self.further = Further::Allowed;
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_first_probe_of_a_consumer_that_polls_follows_the_message_of_a_drain() {
+        let now = Timestamp::from_millis(1);
+        let mut buffer = JmsBuffer::new(false, None);
+        buffer.note_credit(1000, true);
+        buffer.note_drained(true, now);
+        assert!(!buffer.defer_probe(now.saturating_add(POLL_INTERVAL)));
+        assert!(buffer.defer_probe(now));
+        for has_message in [false, true] {
+            assert!(buffer.is_probe_deferred() && buffer.begin_fetch(true, has_message));
+            assert_eq!(buffer.is_fetching_probe(), has_message);
+        }
+        assert!(!buffer.is_probe_deferred());
+    }
 
     #[test]
     fn a_doubt_is_probed_unless_the_consumer_settles_its_oldest_delivery() {

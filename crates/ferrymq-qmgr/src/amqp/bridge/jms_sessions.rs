@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_amqp::{Command, Event, LinkId, Outcome, Role};
+use ferrymq_amqp::{Command, Error, Event, LinkId, Outcome, Role};
 
 use super::jms_buffer::JmsBuffer;
 use super::settlement::Decision;
@@ -11,6 +11,8 @@ use super::{Bridge, Peer};
 use crate::amqp::{tell, try_again};
 
 const BLOCKED: &str = "a rollback after a reconnect dropped a consumer's whole prefetch, so it asks for no more messages; connect again";
+
+const NEEDS_EXPIRY: &str = "If the URL has jms.localMessageExpiry=false, remove that option or use a transacted session: ORDERKEY needs the client to skip expired probes";
 
 #[derive(Debug, Default)]
 pub(super) struct JmsSessions {
@@ -90,6 +92,20 @@ impl Bridge {
         }
     }
 
+    /// Names the client's option if that may be why the deliveries of a consumer were backed out.
+    pub(super) fn with_probe_advice(&mut self, link: LinkId, error: Error) -> Error {
+        let shows_probes = self.jms_sessions.shows_probes;
+        if error.condition() == "amqp:transaction:rollback"
+            && let Some(consumer) = self.links.get_mut(&link).and_then(|it| it.consumer())
+            && consumer.unsettled().is_jms_without_transaction()
+            && (shows_probes || consumer.has_message_as_probe())
+        {
+            let cause = error.description().trim_end_matches('.');
+            return Error::new(error.condition(), format!("{cause}. {NEEDS_EXPIRY}"));
+        }
+        error
+    }
+
     pub(super) fn probe_settled(
         &mut self,
         peer: &mut Peer<'_>,
@@ -117,7 +133,8 @@ impl Bridge {
             );
         let has_passed = was_reached && consumer.unsettled().has_any_before(tag);
         if !consumer.unsettled().is_transacted() {
-            return consumer.probe_settled(has_passed || (was_reached && follows_unsettled));
+            let is_waiting = has_passed || (was_reached && follows_unsettled);
+            return consumer.probe_settled(is_waiting && !was_shown);
         }
         if has_passed {
             for sequence in consumer.unsettled().take_before(tag) {

@@ -350,6 +350,7 @@ impl Bridge {
 
     /// Refuses a link, or ends it with an error.
     pub(super) fn fail(&mut self, peer: &mut Peer<'_>, id: LinkId, error: Error) {
+        let error = self.with_probe_advice(id, error);
         if let Some(link) = self.links.remove(&id) {
             link.leave(&mut self.calls, true);
             link.closes().for_each(|call| self.calls.tell(call));

@@ -9,7 +9,7 @@ use ferrymq_conversion::Representation;
 use ferrymq_engine::Got;
 use ferrymq_selector::Selector;
 use ferrymq_types::amqp::{Id, JmsView, TOPIC_PROPERTY, without_header};
-use ferrymq_types::{DeadLetterHeader, MessageDescriptor, TemporaryName};
+use ferrymq_types::{DeadLetterHeader, MessageDescriptor, Priority, TemporaryName};
 
 use crate::amqp::request_ids::RequestIds;
 use crate::application::{Answer, Caller};
@@ -53,7 +53,12 @@ impl Presenter {
     }
 
     /// Text is sent in UTF-8. What cannot be converted arrives as bytes.
-    pub(super) fn payload(&self, got: &mut Got, caller: &Caller) -> Payload {
+    pub(super) fn payload(
+        &self,
+        got: &mut Got,
+        probe_priority: Option<Priority>,
+        caller: &Caller,
+    ) -> Payload {
         let descriptor = &got.message.descriptor;
         let backouts = descriptor.backouts(got.backout_count);
         if is_other_text(&without_header(descriptor, got.message.front())) {
@@ -64,6 +69,7 @@ impl Presenter {
         let mut delivery =
             Delivery::new(caller.queue_manager_name().as_str(), backouts, caller.now());
         delivery.is_jms = self.is_jms;
+        delivery.probe_priority = probe_priority;
         // The reply may be sent through another member, and only the name of a JMS queue tells where it is.
         delivery.qualifies_reply_to = TemporaryName::of(&descriptor.reply_to_queue)
             .is_some_and(|it| !it.is_jms())

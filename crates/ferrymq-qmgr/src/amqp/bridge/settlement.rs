@@ -11,6 +11,8 @@ use super::{Bridge, Peer};
 use crate::amqp::tell;
 use crate::application::{Call, SettleCall};
 
+const RECEIVED_COPY: &str = "the transaction received an expired probe of the queue manager; remove jms.localMessageExpiry=false from the URL";
+
 /// Released messages that a link remembers.
 const REMEMBERED_MAX: usize = 10_000;
 
@@ -144,6 +146,28 @@ impl Unsettled {
         );
     }
 
+    /// A message that is sent as expired. If the client skips it, it returns at once and unchanged.
+    pub(super) fn insert_probe(&mut self, tag: u64, got: &Got) {
+        self.released.remove(&got.sequence);
+        self.insert(tag, got, Some(Timestamp::from_millis(0)));
+    }
+
+    pub(super) const fn last_tag(&self) -> u64 {
+        self.last_tag
+    }
+
+    pub(super) fn contains(&self, tag: u64) -> bool {
+        self.by_tag.contains_key(&tag)
+    }
+
+    pub(super) fn lowest_priority(&self) -> Option<Priority> {
+        self.by_tag.values().map(|(.., priority)| *priority).min()
+    }
+
+    pub(super) const fn is_jms_without_transaction(&self) -> bool {
+        self.is_qpid_jms && !self.is_transacted
+    }
+
     pub(super) const fn has_deferred(&self) -> bool {
         !self.deferred.is_empty()
     }
@@ -257,17 +281,25 @@ impl Bridge {
             let has_credit = consumer.has_credit();
             if let Some(decision) = consumer.unsettled().decide(tag, &outcome, now, has_credit) {
                 consumer.note_outcome(tag, transaction.is_some());
+                // Also after a rejection: a client settles a copy that it cannot decode at once, ahead of its buffer.
+                consumer.buffer().forget_first();
                 decided = Some((consumer.call(), decision));
             }
         }
         if let Some(transaction) = transaction.filter(|_| decided.is_none() && !is_browser) {
-            // It is a probe, or its message has returned to the queue. The transaction must not commit.
-            let adds_to = match self.unit(peer.caller, transaction) {
-                Ok(id) => Some(id),
+            // It is a copy that was sent as a probe, or its message has returned to the queue. The transaction must not commit.
+            let id = match self.unit(peer.caller, transaction) {
+                Ok(id) => id,
                 Err(error) => return tell(peer.connection, Command::Close(Some(error))),
             };
             let why = ReasonCode::HOBJ_ERROR.into();
-            self.calls.tell(Call::Invalid { why, adds_to });
+            self.calls.tell(Call::Invalid {
+                why,
+                adds_to: Some(id),
+            });
+            if is_probe {
+                self.note_refusal(id, RECEIVED_COPY.to_owned());
+            }
         }
         if is_probe {
             self.probe_settled(peer, (link, tag), &outcome);
