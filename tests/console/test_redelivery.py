@@ -6,7 +6,7 @@
 4. A dead letter that fails again does not keep others from the consumer.
 
 A run reports all its mismatches, by `origin/failure/destination`.
-By default it has about a sixth of the combinations. Each of `FERRYMQ_REDELIVERY_SEEDS=1,2` has all.
+By default it has a seventh of the combinations. Each of `FERRYMQ_REDELIVERY_SEEDS=1,2` has all.
 """
 
 import time
@@ -83,9 +83,13 @@ class Run:
             for queue, dead in queues.items():
                 self._read(queue, dead)
                 self._select(queue, dead)
+            with self._step("2: names in the console", qmgr):
+                self._readers["console"].check_names()
             self._retry(queues)
+            self._check_log()
         for origin in grouped(self._cases, lambda case: case.origin):
-            if origin.kind == "queue" and origin.destination not in ("remote", "poison"):
+            # No application can consume from a poison queue.
+            if origin.kind == "queue" and origin.destination != "poison":
                 self._check_no_spinning(origin)
 
     def _expect(self, check: str, subject: str, actual: object, expected: object) -> None:
@@ -112,9 +116,12 @@ class Run:
         self._site.native.put("ORDERS", "barrier")
 
     def _check_attempts(self) -> None:
+        for destination, cases in grouped(self._cases, lambda c: c.origin.destination).items():
+            self._site.mqsc(application.set_deadq(destination))
+            for case in cases:
+                with self._step("3: failing", case.label):
+                    self._applications[case].finish()
         for case, consumer in self._applications.items():
-            with self._step("3: failing", case.label):
-                consumer.finish()
             expected = [(case.label, count + 1) for count in range(case.attempts)]
             self._expect("3: deliveries", case.label, consumer.deliveries, expected)
 
@@ -149,14 +156,14 @@ class Run:
                     self._expect(f"2: {name} lists", case.label, case.label in seen, True)
                     for fact, value in seen.get(case.label, {}).items():
                         expected = case.facts.setdefault(fact, value)
-                        if (fact, expected) == ("Attempts", None) and name in ("rest", "console"):
-                            expected = 0
+                        if fact == "headline":
+                            # Without a cause, the console explains the reason code.
+                            expected = case.facts["Cause"] or value
                         self._expect(f"2: {name} shows {fact}", case.label, value, expected)
         for case in cases:
-            if case.qmgr == "QM1":
-                blames = "redelivery limit" in (case.facts["Cause"] or "")
-                self._expect("2: blames the client", case.label, blames, case.failure == "limit")
-            if case.ttl_ms and case.qmgr == "QM1":
+            blames = "redelivery limit" in (case.facts["Cause"] or "")
+            self._expect("2: blames the client", case.label, blames, case.failure == "limit")
+            if case.ttl_ms:
                 self._expect("2: has an expiry", case.label, bool(case.facts["Expiration"]), True)
 
     def _select(self, queue: str, cases: list[Case]) -> None:
@@ -168,12 +175,20 @@ class Run:
         for name, reader in self._readers.items():
             with self._step(check := f"2: {name} selects", queue):
                 self._expect(check, queue, sorted(reader.read(queue, selector)), expected)
+        for case in cases:
+            found = self._rest.read(queue, f"{by_label([case])} AND {by_facts(case)}")
+            self._expect("2: its own facts select it", case.label, list(found), [case.label])
         case = chosen[0]
         if "rules" in case.interfaces():
             with self._step(check := "2: rules select", queue):
                 self._expect(check, queue, self._rules.count(queue, selector), len(expected))
         message_id = case.facts["JMSMessageID"] or case.facts["id"]
+        origin = case.origin
+        of_origin = sorted(each.label for each in cases if each.origin is origin)
         for name in ("cli", "rest", "console"):
+            with self._step(check := f"2: {name} selects an origin", queue):
+                found = self._readers[name].of_origin(queue, origin.label)
+                self._expect(check, queue, sorted(found), of_origin)
             with self._step(check := f"2: {name} finds an id", queue):
                 found = self._readers[name].find(queue, message_id)
                 self._expect(check, queue, list(found), [case.label])
@@ -182,9 +197,11 @@ class Run:
         site, cases = self._site, [case for cases in queues.values() for case in cases]
         retried = [case for case in cases if not case.is_republished and not case.is_refused]
         origins = grouped(retried, lambda case: case.origin)
-        for origin in origins:
-            if origin.kind == "shared" and site.qmgr == "QM1":
-                site.jms.consume(prefetch=0, lasting=True, **origin.source)
+        qmgr = site.qmgr
+        if qmgr == "QM1":
+            self._subscribe_again(origins)
+        else:
+            site.stop_way_back()
         retriers = self._readers | {"rules": self._rules}
         for (queue, name), group in grouped(
             cases, lambda c: (c.dead_letter_queue, c.retry)
@@ -193,9 +210,10 @@ class Run:
                 retriers[name].retry(queue, group)
         republished = self._readers["jms"].read("REPAIRED", ALL)
         self._check_alive([case for case in cases if case.is_republished], republished)
-        qmgr = site.qmgr
         if qmgr != "QM1":
             site.connect("QM1")
+            self._subscribe_again(origins)
+            site.start_way_back()
         for origin, group in origins.items():
             with self._step("2: the retry arrives", origin.name):
                 self._receive_retried(origin, group)
@@ -205,11 +223,26 @@ class Run:
             left = ["REPAIRED"] * case.is_republished + [case.dead_letter_queue] * case.is_refused
             self._expect("1: queue after the retry", case.label, places[case.label], left)
 
+    def _subscribe_again(self, origins: Iterable[Origin]) -> None:
+        for origin in origins:
+            if origin.kind == "shared":
+                self._site.jms.consume(prefetch=0, lasting=True, **origin.source)
+
+    def _check_log(self) -> None:
+        lines = self._site.cli("dlq", "log").splitlines()
+        generated = [line for line in lines if "SYSTEM.MANAGED." in line]
+        self._expect("2: names in the log", self._site.qmgr, generated, [])
+
     def _receive_retried(self, origin: Origin, cases: list[Case]) -> None:
         site, seen = self._site, {}
         if origin.has_ended:
             # Its retry came over a channel, which must dead-letter it again.
             wait_until(lambda: len(self._rest.read(DEADQ, by_label(cases))), len(cases))
+            dead = self._rest.read(DEADQ, by_label(cases))
+            for case in cases:
+                for fact in ("body", "type", "persistent", "id", "Queue", "Topic", "Subscription"):
+                    check = f"2: {fact} after a retry to an ended origin"
+                    self._expect(check, case.label, dead[case.label][fact], case.facts[fact])
             return
         if origin.kind == "native_durable":
             with application.native_consumer(site, origin) as consumer:
@@ -245,12 +278,19 @@ class Run:
         """A dead-letter consumer always rolls back the first of two messages."""
         site, queue, labels = self._site, origin.dead_letter_queue, []
         with self._step("4: the second dead letter", queue):
+            if site.qmgr != "QM1":
+                site.connect("QM1")
+            site.mqsc(application.set_deadq(origin.destination))
             for label in ("first", "second"):
                 site.jms.send(label, **origin.source)
                 with site.native.transaction() as transaction:
                     transaction.get(origin.name, selector=f"label = '{label}'", timeout=PATIENCE)
                     transaction.reject("no stock")
-            with site.jms.consumer(queue=queue, selector="label IN ('first', 'second')"):
+            both = "label IN ('first', 'second')"
+            if origin.is_remote:
+                site.connect("QM2")
+                wait_until(lambda: len(self._rest.read(queue, both)), 2)
+            with site.jms.consumer(queue=queue, selector=both):
                 start = time.monotonic()
                 while "second" not in labels or labels.count("first") < 2:
                     assert len(labels) < SPINNING, f"the first came {SPINNING} times"

@@ -3,7 +3,7 @@
 use ferrymq_client::{Client, ConnectOptions, wire};
 use ferrymq_tests::cluster::{Nodes, PATIENCE, crash_points_binary};
 use ferrymq_tests::traffic::{self, get_waiting, non_persistent};
-use ferrymq_tests::wait::until;
+use ferrymq_tests::wait::{eventually, require, until};
 use ferrymq_types::{
     MESSAGE_LENGTH_MAX, MessageDescriptor, PcfMessage, PcfParameter, PcfValue, ReasonCode,
 };
@@ -258,6 +258,34 @@ async fn regression_a_node_that_ends_says_which_fast_messages_are_lost_with_its_
     nodes.expect_logged(&["FMQ9021W", "FMQ9802W"]);
     tokio::task::block_in_place(|| nodes.terminate(1));
     nodes.wait_logged(1, "FMQ9805").await;
+
+    // Clean stops of both ends keep the counts, so the next bind finds those that the receiver never read.
+    nodes
+        .define(2, "STOP CHANNEL(QM1.TO.QM2) MODE(FORCE) STATUS(INACTIVE)")
+        .await;
+    nodes.wait_logged(2, "FMQ9805").await;
+    tokio::task::block_in_place(|| nodes.terminate(2));
+    nodes.start_all().await;
+    nodes.define(1, "START CHANNEL(QM1.TO.QM2)").await;
+    wait_for(&nodes, 1, "STATUS", "RUNNING").await;
+    eventually(async || {
+        let logs = nodes.logged(1) + &nodes.logged(2);
+        let lost: usize = logs.lines().filter_map(lost_in).sum();
+        require(lost == HELD_UP, &logs)
+    })
+    .await;
+}
+
+/// The fast messages that a line of the log reports as lost.
+fn lost_in(line: &str) -> Option<usize> {
+    match line.split_once(" fast non-persistent messages were lost") {
+        Some((before, _)) => before
+            .rsplit(|c: char| !c.is_ascii_digit())
+            .next()?
+            .parse()
+            .ok(),
+        None => line.contains("message was lost").then_some(1),
+    }
 }
 
 /// A sender that was killed after it asked for the confirmation of a batch: whether the partner has it is not known here.

@@ -172,7 +172,7 @@ async fn regression_fast_messages_follow_a_new_deadq_and_their_loss_is_reported_
     nodes.kill(2);
     nodes.bring_up(2).await;
     nodes
-        .wait_logged(1, "7 fast non-persistent messages were lost")
+        .wait_logged(1, "may be lost: the partner restarted without its count")
         .await;
     // The next bind compares the counts again.
     nodes.define(1, "STOP CHANNEL(QM1.TO.QM2)").await;
@@ -186,4 +186,9 @@ async fn regression_fast_messages_follow_a_new_deadq_and_their_loss_is_reported_
             .count(),
         1
     );
+
+    nodes.wait_depth(1, "SYSTEM.CHANNEL.SYNCQ", 1).await;
+    nodes.kill(1);
+    nodes.bring_up(1).await;
+    nodes.wait_logged(1, "an unknown number of fast").await;
 }

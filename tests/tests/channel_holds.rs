@@ -90,6 +90,14 @@ async fn follow(nodes: &Nodes, hold: &Value, expected: &[&str]) -> String {
     output
 }
 
+/// Kills the sender's node, and expects the same hold after its restart.
+async fn survives_a_crash(nodes: &mut Nodes, hold: &Value) {
+    nodes.wait_depth(1, "SYSTEM.CHANNEL.SYNCQ", 1).await;
+    nodes.kill(1);
+    nodes.bring_up(1).await;
+    assert_eq!(held(nodes, field(hold, "cause")).await, *hold);
+}
+
 async fn stop(nodes: &Nodes) {
     nodes.define(1, "STOP CHANNEL(QM1.TO.QM2)").await;
     nodes.wait_for(1, STATUS, "STATUS", "STOPPED").await;
@@ -157,7 +165,7 @@ async fn regression_health_names_a_backlog_that_no_channel_is_sending() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn exhausted_retries_keep_their_error_and_a_running_channel_is_not_held() {
-    let nodes = Nodes::pair().await;
+    let mut nodes = Nodes::pair().await;
     nodes.expect_logged(&["AMQ9534", "AMQ9558W", "AMQ9202W", "FMQ9806E"]);
     nodes.define(2, "STOP CHANNEL(QM1.TO.QM2)").await;
     nodes.define(1, &format!("{SENDER} SHORTTMR(9999)")).await;
@@ -170,8 +178,10 @@ async fn exhausted_retries_keep_their_error_and_a_running_channel_is_not_held() 
     let hold = held(&nodes, "EXHAUSTED").await;
     assert_has(field(&hold, "text"), "AMQ9558");
     assert_has(&nodes.define(1, STATUS).await, "LASTERR(FMQ9806");
+    survives_a_crash(&mut nodes, &hold).await;
     nodes.define(2, "START CHANNEL(QM1.TO.QM2)").await;
     follow(&nodes, &hold, &["late"]).await;
+    nodes.wait_depth(1, "SYSTEM.CHANNEL.SYNCQ", 0).await;
 
     nodes.pause(2);
     put(&nodes, "OUT.2", "under way").await;
@@ -187,7 +197,7 @@ async fn exhausted_retries_keep_their_error_and_a_running_channel_is_not_held() 
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn regression_a_blocking_message_is_named_and_set_aside_with_its_route() {
-    let nodes = Nodes::pair().await;
+    let mut nodes = Nodes::pair().await;
     nodes.expect_logged(&["AMQ9535W", "FMQ9802W", "FMQ9803E"]);
     nodes
         .define(
@@ -208,6 +218,7 @@ async fn regression_a_blocking_message_is_named_and_set_aside_with_its_route() {
     let hold = held(&nodes, "MESSAGE").await;
     assert_eq!(hold["mqrc"], 2085);
     assert_has(&nodes.logged(2), field(&hold, "message_id"));
+    survives_a_crash(&mut nodes, &hold).await;
     let moved = follow(&nodes, &hold, &["behind"]).await;
 
     // With a DEADQ, and during a retry that has the message locked.
@@ -296,6 +307,7 @@ async fn regression_a_sequence_mismatch_is_repaired_with_and_without_a_batch_in_
     nodes.wait_for(1, STATUS, "STATUS", "STOPPED").await;
     let hold = held(&nodes, "SEQUENCE").await;
     assert_has(field(&hold, "text"), "2 here, 1 at the partner");
+    survives_a_crash(&mut nodes, &hold).await;
     follow(&nodes, &hold, &["saved", "in doubt"]).await;
 
     stop(&nodes).await;

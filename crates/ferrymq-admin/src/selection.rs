@@ -1,7 +1,7 @@
 //! The filter by which a request selects messages.
 
 use bytes::Bytes;
-use ferrymq_message::parse_full_id;
+use ferrymq_message::{origin_selector, parse_full_id};
 use ferrymq_proto::admin_v1 as pb;
 use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
@@ -17,7 +17,7 @@ pub(crate) struct Filter {
     pub(crate) message_id: Option<String>,
     /// The correlation id: 48 hexadecimal digits.
     pub(crate) correl_id: Option<String>,
-    /// The queue where the message failed.
+    /// The queue where the message failed, or `topic TOPIC` or `subscription NAME`.
     pub(crate) origin: Option<String>,
     /// The reason code of the failure.
     pub(crate) reason: Option<u32>,
@@ -50,17 +50,23 @@ impl Filter {
             .map(|hash| u64::from_str_radix(&hash, 16))
             .or(of_text.map(Ok))
             .transpose();
+        let subscriber = self.origin.as_deref().and_then(origin_selector);
+        let origin_queue = self.origin.filter(|_| subscriber.is_none());
+        let selector = match (self.selector, subscriber) {
+            (Some(given), Some(own)) => Some(format!("({given}) AND {own}")),
+            (given, own) => given.or(own),
+        };
         Ok(pb::MoveFilter {
             message_id: optional_id(self.message_id.as_deref())?,
             correlation_id: optional_id(self.correl_id.as_deref())?,
-            origin_queue: self.origin,
+            origin_queue,
             reason: self.reason,
             cause_hash: cause_hash
                 .map_err(|_| Error::invalid("a cause hash must be 16 hexadecimal digits"))?,
             cause_text: self.cause_text,
             since_ms: self.since_ms,
             until_ms: self.until_ms,
-            selector: self.selector,
+            selector,
             contains: self.contains.map(Bytes::from),
             ..Default::default()
         })

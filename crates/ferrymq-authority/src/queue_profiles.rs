@@ -42,10 +42,10 @@ impl QueueForms {
     }
 
     /// Tells the operator why profiles count that do not match the name.
-    pub(crate) fn advice(&self) -> Option<String> {
-        let name = &self.name;
+    pub(crate) fn advice(&self, user: &str, authorities: &str) -> Option<String> {
+        let (name, user) = (&self.name, user.replace('\'', "''"));
         name.is_cut().then(|| format!(
-            "only the adapted name is known, so each profile that could match the full name must allow the call. Run ALTER QLOCAL with the full name, or set a record with PROFILE('{name}')"
+            "only the adapted name is known, so each profile that could match the full name must allow the call. If the queue exists and its full name is valid in MQSC, run ALTER QLOCAL with that name. Otherwise, if no closed profile is meant for this queue, run SET AUTHREC PROFILE('{name}') OBJTYPE(QUEUE) PRINCIPAL('{user}') AUTHADD({authorities})"
         ))
     }
 

@@ -10,7 +10,7 @@ use ferrymq_objects::{
     Authority, AuthorityChecks, AuthorityObject, AuthorityProfile, Entity, Queue, QueueManager,
     Target,
 };
-use ferrymq_types::{QueueManagerName, QueueName};
+use ferrymq_types::{QueueManagerName, QueueName, TemporaryName};
 
 use crate::queue_profiles::QueueForms;
 
@@ -141,12 +141,28 @@ pub fn rights(
 ) -> BTreeSet<Authority> {
     let grants = grants(queue_manager, user, object, name);
     let of_entities = grants.chunk_by(|a, b| a.entity == b.entity);
+    let is_reply_queue = is_reply_queue(object, name);
+    let allows = move |grant: &Grant<'_>, authority: Authority| {
+        grant.authorities.contains(&authority)
+            && !(is_reply_queue && READING.contains(&authority) && grant.profile.as_str() == "**")
+    };
     of_entities
         .flat_map(|records| {
             let all = records.iter().flat_map(|g| g.authorities).copied();
-            all.filter(move |authority| records.iter().all(|g| g.authorities.contains(authority)))
+            all.filter(move |authority| records.iter().all(|g| allows(g, *authority)))
         })
         .collect()
+}
+
+/// The profile `**` does not grant these for a [reply queue](is_reply_queue), because earlier releases of `ferrymq init` gave it to
+/// all applications. The creator needs no record.
+const READING: [Authority; 2] = [Authority::Get, Authority::Browse];
+
+/// Whether this is a native application's temporary queue with the default name.
+fn is_reply_queue(object: AuthorityObject, name: &str) -> bool {
+    object == AuthorityObject::Queue
+        && name.strip_prefix("AMQ.").is_some_and(|end| end.len() == 16)
+        && TemporaryName::of(name).is_some_and(|it| !it.is_jms())
 }
 
 /// Which of two profiles that cover a name is more specific: `Greater` is the first. From left to right, a character beats `?`, which
@@ -228,7 +244,13 @@ pub fn check(
     let has = rights(queue_manager, user, named.0, &named.1);
     let is_queue = named.0 == AuthorityObject::Queue;
     let forms = QueueForms::of(queue_manager, &named.1).filter(|_| is_queue);
-    let advice = forms.and_then(|forms| forms.advice());
+    let advice = if is_reply_queue(named.0, &named.1)
+        && READING.iter().any(|it| wanted.contains(it))
+    {
+        Some("PROFILE(**) does not open another user's reply queue. To share it, set a record with PROFILE('AMQ.**')".to_owned())
+    } else {
+        forms.and_then(|forms| forms.advice(&user.name, &words(wanted.union(&has))))
+    };
     Err(Refusal {
         user: user.name.clone(),
         missing: wanted.difference(&has).copied().collect(),

@@ -6,17 +6,23 @@ use ferrymq_types::ReasonCode;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct FastCount {
-    /// Identifies the count. A sender begins a new one when its queue manager starts.
+    /// Identifies the count. A sender begins a new one when its queue manager starts, unless it has saved the count.
     pub id: u64,
     /// The number of messages.
     pub received: u64,
+    /// The binds that the sender has seen accepted. A receiver keeps the value at which it began to count.
+    pub binds: u64,
 }
 
 impl FastCount {
     /// The count `id` at `received` messages.
     #[must_use]
-    pub const fn new(id: u64, received: u64) -> Self {
-        Self { id, received }
+    pub const fn new(id: u64, received: u64, binds: u64) -> Self {
+        Self {
+            id,
+            received,
+            binds,
+        }
     }
 }
 
@@ -26,6 +32,8 @@ impl FastCount {
 pub struct ReceiverDetails {
     /// The receiver's value of the sender's [`FastCount`].
     pub fast_received: Option<u64>,
+    /// Whether that value includes every message of the sender's previous connection.
+    pub is_fast_count_complete: bool,
     /// With a sequence error: the number of the last message that the receiver committed.
     pub last_committed: Option<u64>,
     /// With a refused batch. It promises that no unconfirmed batch is committed, now or later.

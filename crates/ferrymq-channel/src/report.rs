@@ -51,6 +51,12 @@ pub fn dead_letter(
     );
     // Its way ends here. Whoever sends it on begins another one.
     put.descriptor.channel_hops = 0;
+    // The engine moves the full name into the failure record. The sender's properties had room for it.
+    if let Ok(queue) = QueueName::new(destination_queue)
+        && let Ok(properties) = put.descriptor.properties.with_destination(&queue)
+    {
+        put.descriptor.properties = properties;
+    }
     put.header = DeadLetterHeader::wrap(
         &mut put.descriptor,
         &message.header,

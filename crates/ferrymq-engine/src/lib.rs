@@ -41,25 +41,26 @@ pub use api::{
     BackOutCause, BackoutAction, BackoutResult, Browse, BrowseStep, Browsed, ChannelHealth,
     ClientReply, ClientRequest, CloseOption, Closing, ConnectionId, Context, ContextUse, Cursor,
     DeadGroup, DeadGroupPlace, DeadLetterReply, DeadLetterRequest, DeadLetterStatistics,
-    DeadQueueStatistics, DumpItem, EditSummary, Edited, Effect, Event, Failure, FetchId, Fetched,
-    Get, Got, HandleId, Input, InputUse, Inquired, JmsSubscription, JobControl, LogCategory, Many,
-    MarkOptions, MatchIds, MessageState, Move, MoveFilter, MoveTo, MovedPage, Object, ObjectName,
-    OpenOptions, Opened, Operation, Presentation, PropertyOption, PublisherStatus, Put, PutDone,
-    PutOptions, QueueStatistics, REMOVED_QUEUE, RaisedAlert, ReceiverState, Reply, Request,
-    RequestId, Resolution, Ruling, ScopedId, SenderClaim, SenderState, Settlement, Source,
-    Subscribe, Subscribed, SubscriptionStatus, TopicName, TopicStatus, Transmission,
+    DeadQueueStatistics, DumpItem, EditSummary, Edited, Effect, Event, FALLBACK_QUEUE, Failure,
+    FetchId, Fetched, Get, Got, HandleId, Input, InputUse, Inquired, JmsSubscription, JobControl,
+    LogCategory, Many, MarkOptions, MatchIds, MessageState, Move, MoveFilter, MoveTo, MovedPage,
+    Object, ObjectName, OpenOptions, Opened, Operation, Presentation, PropertyOption,
+    PublisherStatus, Put, PutDone, PutOptions, QueueStatistics, REMOVED_QUEUE, RaisedAlert,
+    ReceiverState, Reply, Request, RequestId, Resolution, Ruling, ScopedId, SenderClaim,
+    SenderState, Settlement, Source, Subscribe, Subscribed, SubscriptionStatus, TopicName,
+    TopicStatus, Transmission,
 };
 pub use api::{Consequence, RuleHits, Survey};
 pub use api::{ConsumerFilter, MoveCounts, Offer, Presence, Readiness};
 #[doc(hidden)]
 pub use bodies::buffer_of;
 pub use channels::sender_row_at_start;
-pub use engine::{Engine, EngineBuilder, PutAdmission};
+pub use engine::{Engine, EngineBuilder, PutAdmission, UnstoredFailure};
 #[doc(hidden)]
 pub use entry::row_of;
 pub use ferrymq_types::MoveExpiry;
 pub use handlers::queue_admin::SETTABLE;
 pub use handlers::routing::{REPORT_DATA_LENGTH, report_about};
 pub use journal::account_name;
-pub use limits::{Limits, OUTCOME_KEPT};
+pub use limits::{CHANNEL_TRIGGER_WAIT, Limits, OUTCOME_KEPT};
 pub use topics::{TEMPORARY_TOPIC_PREFIX, is_temporary_topic};

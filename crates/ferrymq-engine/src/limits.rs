@@ -192,3 +192,9 @@ pub(crate) const MOVE_GROUP_MAX: usize = CHANGES_PER_WRITE_SET;
 
 /// How long an incomplete group must go without a new message before it moves as it is.
 pub(crate) const INCOMPLETE_GROUP_WAIT: Duration = Duration::from_secs(60);
+
+/// How often the move of a failed message is retried while the journal has no room for its body.
+pub(crate) const STORING_RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long `TRIGDPTH` and `TRIGMPRI` can delay the start of a channel.
+pub const CHANNEL_TRIGGER_WAIT: Duration = Duration::from_secs(60);

@@ -10,7 +10,7 @@ use ferrymq_proto::{admin_v1 as pb, convert, v1};
 use ferrymq_types::amqp::{Id, NATIVE_FACTS, jms_message_id};
 use ferrymq_types::{DeadLetter, DeadLetterHeader, MessageDescriptor, Timestamp};
 
-use crate::{InvalidValue, id_text, is_shown};
+use crate::{InvalidValue, id_text, is_shown, origin_text};
 
 /// UTF-8, with little-endian numbers.
 const UTF8: Representation = Representation {
@@ -44,16 +44,6 @@ pub struct Message {
     pub position: u64,
     /// What the dead-letter rules do with it next.
     pub ruling: Option<pb::Ruling>,
-}
-
-/// Where a dead letter failed, as its application knows it: a topic and subscription, or else the queue.
-#[must_use]
-pub fn origin_text(queue: &str, topic: Option<&str>, subscription: Option<&str>) -> String {
-    match [topic, subscription].map(Option::unwrap_or_default) {
-        ["", _] => queue.to_owned(),
-        [topic, ""] => format!("topic {topic}"),
-        [topic, name] => format!("topic {topic}, subscription {name}"),
-    }
 }
 
 fn property<'a>(descriptor: &'a v1::MessageDescriptor, name: &str) -> Option<&'a Value> {

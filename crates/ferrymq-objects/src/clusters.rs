@@ -7,7 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ferrymq_types::{
-    AttributeValue, ChannelName, ClusterName, QueueManagerName, QueueName, topic_and_above,
+    AttributeValue, ChannelName, ClusterName, QueueManagerName, QueueName, Timestamp,
+    topic_and_above,
 };
 
 use crate::attribute::{AttributeError, AttributeProblem};
@@ -68,6 +69,12 @@ pub struct ClusterMember {
 }
 
 impl ClusterMember {
+    /// Whether it was created in a later second than `time`.
+    #[must_use]
+    pub fn is_created_after(&self, time: Timestamp) -> bool {
+        self.id_text > crate::QueueManagerAttributes::id_text_at(&self.queue_manager, time)
+    }
+
     /// The name of the channel that leads to it. No other queue manager's receiver has it.
     #[must_use]
     pub fn channel_name(&self) -> &ChannelName {

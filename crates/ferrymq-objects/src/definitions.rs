@@ -492,6 +492,7 @@ fn find<'a, T: Object>(
 ) -> Result<&'a T, CommandError> {
     T::objects(queue_manager)
         .get(name)
+        .filter(|found| !found.collides_with(name))
         .ok_or_else(|| CommandError::NotFound {
             class,
             name: name.as_ref().to_owned(),
@@ -519,10 +520,10 @@ impl Define<'_> {
         let existing = T::objects(queue_manager).get(name);
         if let Some(found) = existing {
             let (kind, text) = (found.kind_of(), name.as_ref().to_owned());
-            if !self.replace {
+            if !self.replace || found.collides_with(name) {
                 return Err(CommandError::Exists {
                     kind: self.kind,
-                    name: text,
+                    name: found.name_after(name).as_ref().to_owned(),
                 });
             }
             found.check_type(self.kind, self.attributes)?;

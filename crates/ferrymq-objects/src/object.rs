@@ -77,6 +77,11 @@ pub(crate) trait Object: Tabled + Clone {
         name.as_ref()
     }
 
+    /// Whether `given` finds it only because the two names have the same hash.
+    fn collides_with(&self, _given: &Self::Name) -> bool {
+        false
+    }
+
     /// Its name after a command that calls it `given`.
     fn name_after<'a>(&'a self, given: &'a Self::Name) -> &'a Self::Name {
         given
@@ -196,6 +201,10 @@ impl Object for Queue {
 
     fn stored_name(name: &QueueName) -> &str {
         name.stored_name()
+    }
+
+    fn collides_with(&self, given: &QueueName) -> bool {
+        given.collides_with(&self.base().name)
     }
 
     fn name_after<'a>(&'a self, given: &'a QueueName) -> &'a QueueName {

@@ -117,9 +117,11 @@ const PLACEHOLDERS: &[(ObjectKind, Settings, &[&str])] = &[
 /// Whether an object of this name exists only for the sake of IBM MQ scripts.
 #[must_use]
 pub fn is_placeholder(name: &str) -> bool {
-    PLACEHOLDERS
-        .iter()
-        .any(|(_, _, names)| names.contains(&name))
+    // The channels save their state on that queue.
+    name != "SYSTEM.CHANNEL.SYNCQ"
+        && PLACEHOLDERS
+            .iter()
+            .any(|(_, _, names)| names.contains(&name))
 }
 
 pub(crate) fn add_all(queue_manager: &mut QueueManager, mut take_id: impl FnMut() -> ObjectId) {

@@ -141,13 +141,16 @@ impl QueueManager {
             .unwrap_or(name)
     }
 
+    /// The queue that has this name, and not another name with the same hash.
+    #[must_use]
+    pub fn queue(&self, name: &QueueName) -> Option<&Queue> {
+        let found = self.queues.get(name)?;
+        (!name.collides_with(&found.base().name)).then_some(found)
+    }
+
     /// The queue that an open of `name` reaches.
     pub(crate) fn queue_named(&self, name: &QueueName) -> Option<&Queue> {
-        let Some(found) = self.queues.get(name) else {
-            return self.former_target(name);
-        };
-        // Another name with the same hash may be covered by other authority profiles.
-        (!name.collides_with(&found.base().name)).then_some(found)
+        self.queue(name).or_else(|| self.former_target(name))
     }
 
     /// The dead-letter or expiry queue with a [former name](Self::former_names) of `name`, unless a local queue has `name` itself.

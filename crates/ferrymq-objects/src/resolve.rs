@@ -204,11 +204,15 @@ impl QueueManager {
     fn in_clusters(&self, queue: &QueueName) -> Option<Target<'_>> {
         let found = self.clusters.queues.get(queue)?;
         let is_hidden = self.queues.contains_key(queue) && !found.iter().any(|q| q.member.is_local);
-        (!is_hidden).then(|| {
+        let named = found
+            .iter()
+            .filter(|it| !queue.collides_with(&it.definition.base().name));
+        let places: Vec<_> = named.map(place_of_queue).collect();
+        (!is_hidden && !places.is_empty()).then(|| {
             Target::Cluster(ClusterTarget {
                 queue: queue.clone(),
                 queue_manager: None,
-                places: found.iter().map(place_of_queue).collect(),
+                places,
             })
         })
     }
@@ -255,7 +259,7 @@ impl QueueManager {
     ) -> Result<Resolution<'a>, ReasonCode> {
         if place.member.is_local {
             let through_alias = matches!(path.last(), Some(Queue::Alias(_)));
-            let end = match self.queues.get(&target.queue) {
+            let end = match self.queue(&target.queue) {
                 Some(found) if through_alias => self.resolve_base(found, &mut path)?,
                 Some(_) | None => self.resolve_queue(&target.queue, Choice::No, &mut path)?,
             };
@@ -263,7 +267,7 @@ impl QueueManager {
         }
         path.extend(place.queue.map(|q| &*q.definition));
         let name = &place.member.channel.transmission_queue;
-        let found = self.queues.get(name).ok_or(ReasonCode::UNKNOWN_XMIT_Q)?;
+        let found = self.queue(name).ok_or(ReasonCode::UNKNOWN_XMIT_Q)?;
         let local = as_local(found).ok_or(ReasonCode::XMIT_Q_TYPE_ERROR)?;
         let transmission_queue = check_usage(local)?;
         path.push(found);
@@ -336,7 +340,7 @@ impl QueueManager {
         path: &mut Vec<&'a Queue>,
     ) -> Result<Target<'a>, ReasonCode> {
         let found = match named {
-            Some(name) => self.queues.get(name).ok_or(ReasonCode::UNKNOWN_XMIT_Q)?,
+            Some(name) => self.queue(name).ok_or(ReasonCode::UNKNOWN_XMIT_Q)?,
             None => match self.named_after(queue_manager) {
                 Some(found) => found,
                 None => {
@@ -423,7 +427,7 @@ impl QueueManager {
             return (queue.clone(), given.clone());
         }
         let me = &self.attributes.name;
-        match self.queues.get(queue) {
+        match self.queue(queue) {
             Some(Queue::Remote(alias)) => (
                 alias.remote_name.as_ref().unwrap_or(queue).clone(),
                 alias.remote_queue_manager.as_ref().unwrap_or(me).clone(),

@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 use ferrymq_types::{
-    ChannelName, Death, DeliveryCount, FailureRecord, Intervention, PastDeaths, QueueManagerName,
-    QueueName, ReasonCode, Refusal, Rejection, Removal, Sent, Sequence, Subscriber, Timestamp,
-    UndoState,
+    ChannelName, Death, DeliveryCount, FailureRecord, Foreign, Intervention, PastDeaths,
+    QueueManagerName, QueueName, ReasonCode, Refusal, Rejection, Removal, Sent, Sequence,
+    Subscriber, Timestamp, UndoState,
 };
 
 use crate::schema::storage::v1 as pb;
@@ -63,6 +63,13 @@ pub(crate) fn failure_to_stored(record: &FailureRecord) -> pb::FailureRecord {
                 moved: done.moved.as_deref().map(sent_to_stored),
                 replaced: done.replaced.clone(),
                 restored: done.restored,
+                undelivered: done
+                    .undelivered
+                    .as_deref()
+                    .map(failure_to_stored)
+                    .map(Box::new),
+                foreign_is_returnable: done.foreign.map(|it| it.is_returnable),
+                original_expiry: done.original_expiry.map(Timestamp::as_millis),
                 undo: done.undo.as_deref().map(undo_to_stored),
                 transmission_queue: done.transmission_queue.as_ref().map(ToString::to_string),
                 subscriber: done.subscriber.as_ref().map(|it| pb::Subscriber {
@@ -114,6 +121,10 @@ pub(crate) fn failure_from_stored(stored: pb::FailureRecord) -> Result<FailureRe
         done.moved = sent_from_stored(stored.moved)?;
         done.replaced = stored.replaced;
         done.restored = stored.restored;
+        let undelivered = stored.undelivered.map(|it| failure_from_stored(*it));
+        done.undelivered = undelivered.transpose()?.map(Box::new);
+        done.foreign = stored.foreign_is_returnable.map(Foreign::new);
+        done.original_expiry = stored.original_expiry.map(Timestamp::from_millis);
         done.undo = stored.undo.map(undo_from_stored).transpose()?;
         let queue = stored.transmission_queue.as_deref().map(QueueName::new);
         done.transmission_queue = queue

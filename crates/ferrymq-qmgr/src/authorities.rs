@@ -5,6 +5,7 @@ mod access;
 mod allowed_opens;
 mod further_queues;
 mod receiver;
+mod subscription_labels;
 
 use std::sync::Arc;
 
@@ -18,7 +19,7 @@ use ferrymq_objects::{
 };
 use ferrymq_types::{
     ApplicationType, CompletionCode, MessageDescriptor, PCF_COMMAND_QUEUE_MANAGER_EVENT,
-    PcfMessage, PcfParameter, ReasonCode,
+    PcfMessage, PcfParameter, QueueName, ReasonCode,
 };
 use tracing::warn;
 
@@ -29,6 +30,7 @@ use allowed_opens::AllowedOpens;
 use further_queues::further_queues;
 pub(crate) use further_queues::retry_destinations;
 pub(crate) use receiver::ReceiverAuthority;
+use subscription_labels::check_label;
 
 /// What somebody was refused, as the event says it.
 ///
@@ -354,6 +356,9 @@ impl Asker {
             && wanted.contains(&Authority::Browse)
             && !self.access.reads_dead_letters()
         {
+            if objects.is_subscription_label(origin) && !self.is_unrestricted(&objects) {
+                check_label(&objects, &self.user, origin)?;
+            }
             let origin = [(AuthorityObject::Queue, origin.to_owned())];
             self.check(handle, &origin, &[Authority::Browse])
                 .or_else(|_| self.check(handle, &origin, &[Authority::Get]))?;
@@ -423,6 +428,11 @@ impl Asker {
                 .number(PcfParameter::APPLICATION_TYPE, kind)
                 .text(PcfParameter::APPLICATION_NAME, application);
             handle.report(event);
+        }
+        if let (AuthorityObject::Queue, name) = &refusal.object
+            && QueueName::new(name).is_ok_and(|it| it.is_cut())
+        {
+            return not_authorized().explained("only the adapted name of this queue is known, so it may need an exact authority profile; an operator finds the command in the node's log, under AMQ8077W");
         }
         not_authorized()
     }

@@ -83,6 +83,15 @@ impl Authorities {
         }
     }
 
+    /// Whether another user created a temporary queue of this name. The name itself has only a hash of the user.
+    pub(crate) fn is_temporary_name_of_other(&self, name: &QueueName, user: &User) -> bool {
+        let makers = self.makers();
+        let found = makers.users.get_key_value(name);
+        found.is_some_and(|(made, maker)| {
+            TemporaryName::of(made.as_str()).is_some() && maker.name != user.name
+        })
+    }
+
     pub(crate) fn has_made(
         &self,
         objects: &QueueManager,

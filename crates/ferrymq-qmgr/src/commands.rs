@@ -500,7 +500,7 @@ impl Executor<'_> {
         };
         let closed = queue.filter(|queue| {
             matches!(
-                self.objects().queues.get(queue),
+                self.objects().queue(queue),
                 Some(ferrymq_objects::Queue::Local(_))
             )
         });
@@ -596,6 +596,12 @@ impl Executor<'_> {
         };
         if !kind.is_queue() {
             return None;
+        }
+        if name == ferrymq_engine::FALLBACK_QUEUE {
+            return Some(Answer::refused(&CommandError::Name {
+                name: name.clone(),
+                why: "this queue is created automatically and must accept every message, so it cannot be defined or altered".to_owned(),
+            }));
         }
         let queue = match self.is_dynamic(name).await {
             Ok(found) => found?,

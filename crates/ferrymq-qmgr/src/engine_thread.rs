@@ -26,6 +26,7 @@ mod reservations;
 pub(crate) mod saved_messages;
 pub(crate) mod spill;
 mod sync_delay;
+mod unstored;
 
 use std::collections::VecDeque;
 use std::path::PathBuf;
@@ -775,14 +776,17 @@ impl EngineThread {
     /// A stop in good order: everything that was answered or will be is durable first.
     fn stop(&mut self, commit: &mut Commit) -> Result<(), String> {
         self.step(Input::Stopping);
-        self.settle(commit)?;
+        let stored = self.store_failures(commit);
+        if stored.is_ok() || matches!(commit, Commit::Local(_)) {
+            self.settle(commit)?;
+        }
         if let Commit::Local(_) = commit {
             let read = |queue, sequence| self.reader.message(queue, sequence);
-            let parts = &self.parts;
-            saved_messages::save(&parts.directory, &parts.engine, &parts.spill, &read);
+            let (parts, last) = (&self.parts, commit.readable());
+            saved_messages::save(&parts.directory, &parts.engine, last, &parts.spill, &read);
         } else if let messages @ 1.. = self.parts.engine.kept_over_restart().count() {
             warn!(id = "FMQ9858W", qmgr = %self.parts.name, messages, "non-persistent messages of NPMCLASS(HIGH) queues are discarded: only persistent messages are replicated");
         }
-        Ok(())
+        stored
     }
 }

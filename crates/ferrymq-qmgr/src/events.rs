@@ -139,18 +139,19 @@ pub(crate) async fn run(
                 if level_is_warn && !is_rare && !departures.is_logged() {
                     continue;
                 }
+                let detail = Some(entry.detail.as_str()).filter(|text| !text.is_empty());
                 let reason = entry.reason.code();
                 let reason = reason.map(|r| r.to_string()).unwrap_or_default();
                 if level_is_warn {
                     info!(
                         id = "FMQ9020W", qmgr = %name, message_id = %entry.message_id,
-                        from = %entry.from, to, cause = %entry.reason, reason, who = %entry.who,
+                        from = %entry.from, to, cause = %entry.reason, reason, who = %entry.who, detail,
                         "a message left its queue"
                     );
                 } else {
                     debug!(
                         id = "FMQ9020I", qmgr = %name, message_id = %entry.message_id,
-                        from = %entry.from, to, cause = %entry.reason, who = %entry.who,
+                        from = %entry.from, to, cause = %entry.reason, who = %entry.who, detail,
                         "a message left its queue"
                     );
                 }
@@ -206,9 +207,9 @@ pub(crate) async fn run(
             } => error!(
                 id = "FMQ9023E", qmgr = %name, queue = %queue, position = %sequence,
                 message_id = %message_id, failed = %failed, reason = %reason,
-                "no backout, dead-letter or expiry queue accepts a message, or its queue has \
+                "no backout, dead-letter or expiry queue accepts a message, the journal has no room for it (2192), or its queue has \
                  ORDERACT(HOLD); it is held on its \
-                 queue, hidden from gets, and the move is retried every minute; see `ferrymq \
+                 queue, hidden from gets, and the move is retried at least every minute; see `ferrymq \
                  dlq policy test`"
             ),
             Event::RuleObserved {

@@ -234,6 +234,10 @@ impl QueueManagers {
             // They say what is lost with them.
             drop(tokio::time::timeout(Duration::from_secs(1), self.wait_channels(&locals)).await);
         }
+        let saves = locals
+            .iter()
+            .map(|local| local.channels.save_state(Duration::from_secs(10)));
+        futures::future::join_all(Vec::from_iter(saves)).await;
     }
 
     pub(crate) async fn wait_channels(&self, locals: &[LocalQueueManager]) {

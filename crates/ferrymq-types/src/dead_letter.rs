@@ -2,6 +2,8 @@
 //!
 //! They are derived when they are read, and never stored as properties. A message that is retried or sent again therefore has none.
 
+use core::cell::OnceCell;
+
 use crate::amqp::JmsView;
 use crate::{
     DeadLetterHeader, Death, Message, MessageDescriptor, QueueName, ReasonCode, Subscriber,
@@ -13,12 +15,13 @@ use crate::{
 pub struct DeadLetter<'a> {
     pub(crate) descriptor: &'a MessageDescriptor,
     source: Source<'a>,
+    label: OnceCell<String>,
 }
 
 #[derive(Debug, Clone)]
 enum Source<'a> {
     Record(&'a Death),
-    /// Another queue manager or an application made the dead letter.
+    /// It has no record: an application or an older release made the dead letter.
     Header(Box<DeadLetterHeader>),
 }
 
@@ -31,7 +34,11 @@ impl<'a> DeadLetter<'a> {
             Some(death) => Source::Record(death),
             None => Source::Header(Box::new(DeadLetterHeader::of(descriptor, data)?)),
         };
-        Some(Self { descriptor, source })
+        Some(Self {
+            descriptor,
+            source,
+            label: OnceCell::new(),
+        })
     }
 
     const fn death(&self) -> Option<&'a Death> {
@@ -83,6 +90,14 @@ impl<'a> DeadLetter<'a> {
         self.descriptor.failure.as_ref()?.subscriber()
     }
 
+    /// The queue, or the [`Subscriber::label`] of a managed one. No queue can have such a name.
+    pub(crate) fn origin(&self) -> &str {
+        match self.subscriber() {
+            Some(subscriber) => self.label.get_or_init(|| subscriber.label()).as_str(),
+            None => self.queue(),
+        }
+    }
+
     /// When it was dead-lettered; `None` if an MQDLH has no valid time.
     #[must_use]
     pub fn time(&self) -> Option<Timestamp> {
@@ -120,7 +135,7 @@ impl<'a> DeadLetter<'a> {
     #[must_use]
     pub fn original_expiry(&self) -> Option<Timestamp> {
         let stated = JmsView::new(self.descriptor).stated_expiry();
-        stated.or(self.descriptor.expires_at)
+        stated.or(self.descriptor.expiry_at_failure())
     }
 }
 

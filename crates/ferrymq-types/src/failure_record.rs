@@ -4,7 +4,8 @@
 use bytes::Bytes;
 
 use crate::{
-    ChannelName, QueueManagerId, QueueManagerName, QueueName, ReasonCode, Sequence, Timestamp,
+    ChannelName, Foreign, QueueManagerId, QueueManagerName, QueueName, ReasonCode, Sequence,
+    Timestamp,
 };
 
 /// Longest cause of a failure, in bytes; more is cut off between two characters.
@@ -12,6 +13,9 @@ pub const CAUSE_LENGTH_MAX: usize = 1024;
 
 /// Longest description of who had a message last, in bytes; more is cut off between two characters.
 pub const LAST_CONSUMER_LENGTH_MAX: usize = 256;
+
+/// Longest [`Subscriber::label`], in bytes.
+const LABEL_LENGTH_MAX: usize = 256;
 
 /// Past deaths that are kept, one for each queue and reason; those that are left out are counted.
 pub const DEATHS_KEPT_MAX: usize = 32;
@@ -194,6 +198,23 @@ impl Subscriber {
         }
     }
 
+    /// Whether a queue name is of the kind that subscriptions get.
+    #[must_use]
+    pub fn is_queue_name(name: &str) -> bool {
+        name.starts_with("SYSTEM.MANAGED.") && !name.ends_with(";POISON")
+    }
+
+    /// Its topic and name for logs and reports, as `--origin` reads them. Long names are cut.
+    #[must_use]
+    pub fn label(&self) -> String {
+        let mut label = match self.name.as_str() {
+            "" => format!("topic {}", self.topic),
+            name => format!("topic {}, subscription {name}", self.topic),
+        };
+        truncate(&mut label, LABEL_LENGTH_MAX);
+        label.replace(char::is_control, "?")
+    }
+
     /// Bytes of its texts.
     #[must_use]
     pub const fn length(&self) -> usize {
@@ -225,8 +246,14 @@ pub struct Intervention {
     pub refusal: Option<Refusal>,
     /// The transmission queue on which [`FailureRecord::current`] happened. A retry goes over it.
     pub transmission_queue: Option<QueueName>,
-    /// The subscription on whose queue [`FailureRecord::current`] happened.
+    /// The subscription on whose queue [`FailureRecord::current`] happened, or to which its retry travels.
     pub subscriber: Option<Subscriber>,
+    /// The record came over a channel, or returns over one with a retry.
+    pub foreign: Option<Foreign>,
+    /// The expiry time at [`FailureRecord::current`], once the dead letter has left for another queue manager.
+    pub original_expiry: Option<Timestamp>,
+    /// The facts of a dead letter that a channel could not deliver. The retry to its destination restores them.
+    pub undelivered: Option<Box<FailureRecord>>,
 }
 
 impl Intervention {
@@ -247,6 +274,7 @@ impl Intervention {
             .saturating_add(self.undo.as_deref().map_or(0, UndoState::length))
             .saturating_add(self.refusal.as_ref().map_or(0, |it| it.user.len()))
             .saturating_add(self.subscriber.as_ref().map_or(0, Subscriber::length))
+            .saturating_add(self.undelivered.as_deref().map_or(0, FailureRecord::length))
     }
 }
 
@@ -299,18 +327,24 @@ impl FailureRecord {
         self.intervention.as_ref()?.subscriber.as_ref()
     }
 
-    /// Replaces the last intervention. The refusal, the transmission queue and the subscriber stay, because they last as long as the death.
+    /// Replaces the last intervention. The fields that describe the death stay.
     pub fn set_intervention(&mut self, done: Option<Box<Intervention>>) {
         let previous = core::mem::replace(&mut self.intervention, done);
         if let Some(previous) = previous
             && (previous.refusal.is_some()
                 || previous.transmission_queue.is_some()
-                || previous.subscriber.is_some())
+                || previous.subscriber.is_some()
+                || previous.foreign.is_some()
+                || previous.undelivered.is_some()
+                || previous.original_expiry.is_some())
         {
             let done = self.intervention.get_or_insert_default();
             done.refusal = previous.refusal;
             done.transmission_queue = previous.transmission_queue;
             done.subscriber = previous.subscriber;
+            done.foreign = previous.foreign;
+            done.undelivered = previous.undelivered;
+            done.original_expiry = previous.original_expiry;
         }
     }
 
@@ -422,8 +456,10 @@ impl FailureRecord {
         });
         let sent = self.sent.as_ref().map_or(0, |sent| sent.before.length());
         let removed = self.removed.as_ref().map_or(0, |removed| removed.by.len());
+        let names: usize = self.deaths.iter().map(|it| it.queue.as_str().len()).sum();
         size_of::<Self>()
             .saturating_add(text)
+            .saturating_add(names)
             .saturating_add(sent)
             .saturating_add(removed)
             .saturating_add(self.intervention.as_ref().map_or(0, |i| i.length()))
@@ -432,8 +468,9 @@ impl FailureRecord {
 }
 
 /// Cuts text off behind so many bytes, between two characters.
-fn truncate(text: &mut String, bytes: usize) {
+pub(crate) fn truncate(text: &mut String, bytes: usize) {
     text.truncate(text.floor_char_boundary(bytes));
+    text.shrink_to(bytes);
 }
 
 #[cfg(test)]

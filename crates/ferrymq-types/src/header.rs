@@ -167,6 +167,15 @@ impl DeadLetterHeader {
         parse_put_time(&self.put_date, &self.put_time)
     }
 
+    /// Replaces `DestQMgrName` in the header that starts at `at` in `data`. All other bytes stay, in either byte order.
+    pub fn set_queue_manager(data: &mut [u8], at: usize, name: &str) {
+        const OFFSET: usize = 60;
+        let field = data.iter_mut().skip(at.saturating_add(OFFSET)).take(48);
+        for (to, from) in field.zip(name.bytes().chain(core::iter::repeat(b' '))) {
+            *to = from;
+        }
+    }
+
     fn write(&self, out: &mut BytesMut) {
         out.put_slice(b"DLH ");
         out.put_u32_le(1);

@@ -17,6 +17,8 @@ mod dead_letter;
 mod descriptor;
 mod distinguished_name;
 mod failure_record;
+mod foreign_failure;
+mod full_destination;
 mod glob;
 mod header;
 mod ids;
@@ -28,6 +30,7 @@ mod names;
 mod pcf;
 mod placement;
 mod properties;
+mod qualified_name;
 mod queue_name;
 mod reason;
 mod reason_pages;
@@ -52,6 +55,7 @@ pub use failure_record::{
     LAST_CONSUMER_LENGTH_MAX, PastDeaths, Refusal, Rejection, Removal, Sent, Subscriber, UndoState,
     cause_kept,
 };
+pub use foreign_failure::Foreign;
 pub use glob::Glob;
 pub use header::{DeadLetterHeader, HeaderError, TransmissionHeader};
 pub use ids::{

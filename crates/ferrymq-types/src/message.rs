@@ -33,6 +33,13 @@ impl Message {
             .saturating_add(self.descriptor.properties.length())
     }
 
+    /// The same with its failure record. Memory and write sets count this, and `MAXMSGL` does not.
+    #[must_use]
+    pub fn total_length(&self) -> usize {
+        self.stored_length()
+            .saturating_add(self.descriptor.failure_length())
+    }
+
     /// What an application sees: `header` and `body` in one piece. Copies only if there is a header.
     #[must_use]
     pub fn data(&self) -> Bytes {

@@ -22,7 +22,7 @@ pub enum NameError {
     },
     /// A character outside `A-Z a-z 0-9 . / _ %`; queue names may also have `-` and `:`.
     #[error(
-        "character {character:?} at position {position} is not allowed in a name (A-Z a-z 0-9 . / _ %)"
+        "character {character:?} at position {position} is not allowed in a name (A-Z a-z 0-9 . / _ %, in a queue name also - :)"
     )]
     Character {
         /// The character.

@@ -118,10 +118,14 @@ impl QueueName {
         Self::new(text).map_or_else(|_| text.into(), |name| name.mq_name().to_owned().into())
     }
 
-    /// Whether two texts name the same queue.
+    /// Whether two texts name the same queue. Two full names that only share a hash do not.
     #[must_use]
     pub fn are_same(one: &str, other: &str) -> bool {
-        one == other || Self::mq_form(one) == Self::mq_form(other)
+        if one == other {
+            return true;
+        }
+        Self::mq_form(one) == Self::mq_form(other)
+            && !matches!((Self::new(one), Self::new(other)), (Ok(a), Ok(b)) if a.collides_with(&b))
     }
 
     /// The text from which [`Self::new`] restores this name. It is the MQ name if possible, because older releases read only those.
@@ -156,6 +160,12 @@ impl QueueName {
     #[must_use]
     pub const fn has_two_forms(&self) -> bool {
         self.adapted.is_some()
+    }
+
+    /// Whether a part of the name is lost where only its MQ name is kept.
+    #[must_use]
+    pub fn needs_full_form(&self) -> bool {
+        self.adapted.as_ref().is_some_and(|it| !it.is_recoverable)
     }
 
     /// Whether this is another name than `stored`, a queue's name that it equals, and only has the same hash.

@@ -455,10 +455,10 @@ pub(crate) struct RequestArgs {
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = parse::duration)]
     pub(crate) wait: Duration,
     /// Model queue for the dynamic reply queue
-    #[arg(long, value_name = "QUEUE", default_value = "SYSTEM.DEFAULT.MODEL.QUEUE", conflicts_with = "reply_queue", value_parser = parse::name::<QueueName>)]
+    #[arg(long, value_name = "QUEUE", default_value = "SYSTEM.DEFAULT.MODEL.QUEUE", conflicts_with = "reply_queue", value_parser = parse::queue)]
     pub(crate) model: QueueName,
     /// Existing reply queue; it may be shared with other requesters
-    #[arg(long, value_name = "QUEUE", value_parser = parse::name::<QueueName>)]
+    #[arg(long, value_name = "QUEUE", value_parser = parse::queue)]
     pub(crate) reply_queue: Option<QueueName>,
     /// Ask for the request's message id on the reply (MQRO_PASS_MSG_ID) instead of a new id
     #[arg(long)]
@@ -476,7 +476,7 @@ pub(crate) struct RequestArgs {
 #[derive(Debug, Args)]
 pub(crate) struct ReplyArgs {
     /// Queue name
-    #[arg(value_parser = parse::name::<QueueName>)]
+    #[arg(value_parser = parse::queue)]
     pub(crate) queue: QueueName,
     #[command(flatten)]
     pub(crate) with: ReplyWith,
@@ -509,7 +509,7 @@ pub(crate) struct ReplyWith {
 #[derive(Debug, Args)]
 pub(crate) struct GetArgs {
     /// Queue name
-    #[arg(value_parser = parse::name::<QueueName>)]
+    #[arg(value_parser = parse::queue)]
     pub(crate) queue: QueueName,
     /// Number of messages, or all. In a pipe or file nothing separates their bodies, unless you use --lines or -o ndjson
     #[arg(long, value_name = "N|all", default_value = "1", value_parser = parse::Count::parse)]
@@ -546,7 +546,7 @@ pub(crate) struct GetArgs {
 #[derive(Debug, Args)]
 pub(crate) struct BrowseArgs {
     /// Queue name
-    #[arg(value_parser = parse::name::<QueueName>)]
+    #[arg(value_parser = parse::queue)]
     pub(crate) queue: QueueName,
     /// Maximum number of messages to show
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]

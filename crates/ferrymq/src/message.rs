@@ -121,6 +121,9 @@ pub(crate) struct DeadLetter {
     pub(crate) origin_topic: Option<String>,
     pub(crate) origin_subscription: Option<String>,
     pub(crate) original_expiry: Option<String>,
+    /// Of the body, behind any dead-letter header.
+    format: String,
+    ccsid: u32,
     channel: Option<String>,
     pub(crate) time: Option<String>,
     attempts: Option<u32>,
@@ -155,6 +158,8 @@ impl DeadLetter {
             origin_topic: message.origin_topic.clone(),
             origin_subscription: message.origin_subscription.clone(),
             original_expiry: message.original_expiry.map(|at| at.to_string()),
+            format: message.format().to_owned(),
+            ccsid: message.representation().coded_character_set_id,
             channel: death.by.strip_prefix("channel ").and_then(recorded),
             time: time.map(|time| time.to_string()),
             attempts: record.map(|_| death.failed),

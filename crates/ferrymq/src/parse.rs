@@ -4,10 +4,9 @@ use core::fmt;
 use core::str::FromStr;
 use std::time::Duration;
 
-use ferrymq_message::{InvalidValue, parse_id};
+use ferrymq_message::{InvalidValue, origin_selector, parse_id};
 use ferrymq_qmgr::config::{ByteSize, Interval};
-use ferrymq_types::amqp::DEAD_LETTER_PREFIX;
-use ferrymq_types::{MessageId, QueueManagerName, QueueName, ReasonCode, Timestamp};
+use ferrymq_types::{MessageId, NameError, QueueManagerName, QueueName, ReasonCode, Timestamp};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
@@ -64,6 +63,26 @@ pub(crate) fn name<T: FromStr<Err: fmt::Display>>(text: &str) -> Result<T, Strin
     text.parse().map_err(|error: T::Err| error.to_string())
 }
 
+/// A queue name, or the default name of the dead-letter, expiry or poison queue of an AMQP address such as `pay slips`.
+pub(crate) fn queue(text: &str) -> Result<QueueName, String> {
+    let error = match QueueName::new(text) {
+        Err(error @ NameError::Character { .. }) if !text.contains('*') => error,
+        other => return other.map_err(|error| error.to_string()),
+    };
+    if let Some(source) = text.strip_suffix(";POISON") {
+        return Ok(QueueName::from_address(source).poison_queue());
+    }
+    match text.split_once('.') {
+        Some((prefix @ ("DLQ" | "EXP"), source)) => {
+            name(&format!("{prefix}.{}", QueueName::from_address(source)))
+        }
+        Some(_) | None => Err(format!(
+            "{error}; the queue of this AMQP address is {}, and `ferrymq dlq list` shows the names of dead-letter queues",
+            QueueName::from_address(text)
+        )),
+    }
+}
+
 /// Where dead letters failed.
 #[derive(Debug, Clone)]
 pub(crate) enum Origin {
@@ -74,22 +93,10 @@ pub(crate) enum Origin {
 
 /// A queue name, or a subscriber as `dlq groups` prints it.
 pub(crate) fn origin(text: &str) -> Result<Origin, String> {
-    let is = |fact: &str, value: &str| {
-        format!(
-            "{DEAD_LETTER_PREFIX}{fact} = '{}'",
-            value.replace('\'', "''")
-        )
-    };
-    Ok(Origin::Subscriber(match text.split_once(' ') {
-        Some(("topic", rest)) => match rest.split_once(", subscription ") {
-            Some((topic, name)) => {
-                format!("{} AND {}", is("Topic", topic), is("Subscription", name))
-            }
-            None => is("Topic", rest),
-        },
-        Some(("subscription", name)) => is("Subscription", name),
-        _ => return name(text).map(Origin::Queue),
-    }))
+    match origin_selector(text) {
+        Some(selector) => Ok(Origin::Subscriber(selector)),
+        None => queue(text).map(Origin::Queue),
+    }
 }
 
 /// A message id in hexadecimal digits, or a `JMSMessageID`.
@@ -159,7 +166,7 @@ impl QueueAt {
             None => (text, None),
         };
         Ok(Self {
-            queue: name(queue)?,
+            queue: self::queue(queue)?,
             queue_manager,
         })
     }
@@ -297,6 +304,18 @@ mod tests {
         for bad in ["", "@QM2", "A@", "A B", "A@B@C"] {
             assert!(QueueAt::parse(bad).is_err(), "{bad}");
         }
+    }
+
+    #[test]
+    fn regression_the_failure_queues_of_an_address_may_have_spaces() {
+        let source = QueueName::from_address("pay slips");
+        for form in ["DLQ.#", "EXP.#", "#;POISON"] {
+            let found = queue(&form.replace('#', "pay slips")).unwrap();
+            assert_eq!(found.as_str(), form.replace('#', source.as_str()));
+        }
+        let error = queue("pay slips").unwrap_err();
+        assert!(error.contains("- :") && error.contains(source.as_str()));
+        assert!(queue("DLQ.*").is_err());
     }
 
     #[test]

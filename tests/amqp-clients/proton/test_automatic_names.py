@@ -19,7 +19,7 @@ def test_an_adapted_name_does_not_hide_the_end_of_an_address_from_profiles() -> 
     adapted = "hr.notification_email_requests_.1D5100EAFFC7695A"
     connection = connect()
     for address in [f"{spaced}.secret", adapted]:
-        with pytest.raises(LinkDetached, match="2035"):
+        with pytest.raises(LinkDetached, match=r"2035.*exact authority profile"):
             connection.create_sender(address)
     mqsc(
         "DELETE AUTHREC PROFILE('**.secret') OBJTYPE(QUEUE) PRINCIPAL('app')",

@@ -24,7 +24,7 @@ def test_the_reply_address_of_a_native_temporary_queue_names_its_member(
     connection: BlockingConnection,
 ) -> None:
     requests = connection.create_receiver(None, dynamic=True)
-    temporary = "AMQ.Z000000000000001"
+    temporary = "AMQ.Z00000000000001_"
     sender = connection.create_sender(requests.link.remote_source.address)
     sender.send(Message("request", reply_to=temporary))
     assert requests.receive().reply_to == f"queue://QM1/{temporary}"

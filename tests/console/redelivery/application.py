@@ -19,24 +19,29 @@ def define_shared_objects(site: Site) -> None:
             "ALTER QMGR AUTHREC(DISABLED)",
             f"ALTER CHANNEL({partner}.TO.{qmgr}) CHLTYPE(RCVR) MRRTY(0)",
             "DEFINE QLOCAL(REPAIRED)",
+            "DEFINE QLOCAL(BACKOUT) USAGE(BACKOUT) DLQSVC(YES)",
             # A queue manager alias: a message for BACK goes to QM2, and returns over a channel.
             f"DEFINE QREMOTE(BACK) RQMNAME({'QM1' if qmgr == 'QM2' else 'BACK'}) XMITQ({partner})",
         )
     site.mqsc(
-        "DEFINE QLOCAL(BACKOUT) USAGE(BACKOUT) DLQSVC(YES)",
+        "DEFINE QREMOTE(REMOTE_BACKOUT) RNAME(BACKOUT) RQMNAME(QM2)",
         f"DEFINE QREMOTE(REMOTE.DEADQ) RNAME({DEADQ}) RQMNAME(QM2)",
         "DEFINE DLQRULE(POISON) SELECTOR('label LIKE ''%/poison''') DLQACT(RETRY) MAXCYCLES(0)",
     )
 
 
+def set_deadq(destination: str) -> str:
+    return f"ALTER QMGR DEADQ({'REMOTE.DEADQ' if destination == 'remote' else DEADQ})"
+
+
 def define_destination(site: Site, destination: str, threshold: int, origins: list[Origin]) -> None:
     """The models, `DEADQ` and the temporary queues' policy serve one destination at a time."""
     policy, backout = DESTINATIONS[destination], "BOTHRESH(0) BOQNAME(' ')"
-    if destination == "backout":
-        backout = f"BOTHRESH({threshold}) BOQNAME(BACKOUT)"
+    if destination.endswith("backout"):
+        backout = f"BOTHRESH({threshold}) BOQNAME({destination.upper()})"
     else:
         policy += f" MAXFAIL({threshold})"
-    commands = [f"ALTER QMGR DEADQ({'REMOTE.DEADQ' if destination == 'remote' else DEADQ})"]
+    commands = [set_deadq(destination)]
     for prefix in (destination, f"SYSTEM.TOPIC.{destination}", "AMQP"):
         commands.append(f"DEFINE REDELIVERY('{prefix}.>') {policy} REPLACE")
     for model in ("DEFAULT", "DURABLE", "NDURABLE"):

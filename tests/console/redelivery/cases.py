@@ -27,9 +27,10 @@ ORIGINS = {
 }
 _SUBSCRIPTIONS = ["durable", "shared_durable", "shared", "subscriber", "native_durable"]
 
-# Each destination, with its policy. `remote` is a `DEADQ` at QM2, and a rule leads to `poison`.
+# Each destination, with its policy. The first two are at QM2, and a rule leads to `poison`.
 DESTINATIONS = {
     "remote": "EXPACT(DLQ)",
+    "remote_backout": "EXPACT(DLQ)",
     "deadq": "EXPACT(DLQ)",
     "backout": "EXPACT(EXPIRYQ) EXPNAME(EXPIRED)",
     "individual": "EXPACT(DLQ) DLQMODE(INDIVIDUAL)",
@@ -55,10 +56,12 @@ class Origin:
         return self.kind in _SUBSCRIPTIONS
 
     @property
+    def is_remote(self) -> bool:
+        return self.destination.startswith("remote")
+
+    @property
     def has_ended(self) -> bool:
         """At the retry. A shared subscription is created again, with its name and a new queue."""
-        if self.kind == "shared":
-            return self.destination == "remote"
         return self.kind in ("temporary", "subscriber")
 
     @property
@@ -66,6 +69,13 @@ class Origin:
         if not self.is_subscription or self.kind == "subscriber":
             return None
         return self.name if self.kind == "native_durable" else f"{CLIENT_ID}:{self.name}"
+
+    @property
+    def label(self) -> str:
+        """As dead letters name it."""
+        if self.subscription:
+            return f"topic {self.name}, subscription {self.subscription}"
+        return f"topic {self.name}" if self.is_subscription else self.name
 
     @property
     def address(self) -> str:
@@ -85,9 +95,10 @@ class Origin:
             stem = f"SUB.{self.subscription}" if "durable" in self.kind else f"TOPIC.{self.name}"
         return {
             "backout": "BACKOUT",
+            "remote_backout": "BACKOUT",
             "individual": f"DLQ.{stem}",
             "common": "COMMON",
-            "poison": f"{stem};POISON",
+            "poison": f"SYSTEM.{stem};POISON" if self.is_subscription else f"{stem};POISON",
         }.get(self.destination, DEADQ)
 
 
@@ -111,7 +122,7 @@ class Case:
 
     @property
     def qmgr(self) -> str:
-        return "QM2" if self.origin.destination == "remote" else "QM1"
+        return "QM2" if self.origin.is_remote else "QM1"
 
     @property
     def dead_letter_queue(self) -> str:
@@ -129,9 +140,9 @@ class Case:
 
     @property
     def keeps_lifetime(self) -> bool:
-        """The retry gives it the time that it had left. A remote `DEADQ` does not know that."""
+        """The retry gives it the time that it had left."""
         has_time_left = self.ttl_ms > 0 and self.failure != "expire"
-        return has_time_left and self.qmgr == "QM1" and not self.is_republished
+        return has_time_left and not self.is_republished
 
     @property
     def attempts(self) -> int:
@@ -147,26 +158,19 @@ class Case:
             "persistent": True,
             "Reason": reasons.get(self.failure, 2362),
             "QueueManager": "QM1",
+            "Queue": origin.label,
+            "Topic": origin.name if origin.is_subscription else None,
+            "Subscription": origin.subscription,
+            "Attempts": self.attempts,
         }
-        # An MQDLH has only the adapted form of a long name.
-        if not origin.is_subscription and (origin.kind, self.qmgr) != ("long_name", "QM2"):
-            facts["Queue"] = origin.name
         if not self.ttl_ms:
             facts["Expiration"] = None
-        # Only the MQDLH reaches another queue manager.
-        if self.qmgr == "QM1":
-            facts["Attempts"] = self.attempts
-            facts["Topic"] = origin.name if origin.is_subscription else None
-            facts["Subscription"] = origin.subscription
-            if self.failure in _NATIVE:
-                facts["Cause"] = f"no stock for {origin.kind}"
+        if self.failure in _NATIVE:
+            facts["Cause"] = f"no stock for {origin.kind}"
         return facts
 
     def is_possible(self) -> bool:
-        if self.failure == "refuse":
-            return self.dead_letter_queue == DEADQ
-        # `DEADQ` is local again by the time of the failover.
-        return self.failure != "interrupt" or self.qmgr == "QM1"
+        return self.failure != "refuse" or self.dead_letter_queue == DEADQ
 
     def interfaces(self) -> list[str]:
         """Those that may take it from its queue."""
@@ -178,7 +182,7 @@ class Case:
 def generate(seed: int, is_complete: bool) -> list[Case]:
     """Unless it is complete, the seed chooses one destination for each origin and failure."""
     random, cases = Random(seed), []
-    thresholds = random.sample([1, 2, 2, 3, 3, 3], len(DESTINATIONS))
+    thresholds = random.sample([1, 2, 2, 2, 3, 3, 3], len(DESTINATIONS))
     for d, destination in enumerate(DESTINATIONS):
         turns = cycle(random.sample([*_APPLICATIONS, *_OPERATORS, "rules"], 6))
         for o, (kind, failures) in enumerate(ORIGINS.items()):

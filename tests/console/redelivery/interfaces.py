@@ -11,7 +11,7 @@ import re
 import time
 from dataclasses import replace
 from datetime import datetime
-from urllib.parse import quote
+from urllib.parse import parse_qsl, quote, urlencode
 
 import ferrymq
 
@@ -79,6 +79,12 @@ def _without_mqdlh(message: ferrymq.Message) -> ferrymq.Message:
     return replace(message, body=body, ccsid=ccsid, format=header[116:124].decode().strip())
 
 
+def _origin(queue: str | None, topic: object, subscription: object) -> str | None:
+    if subscription:
+        return f"topic {topic}, subscription {subscription}"
+    return f"topic {topic}" if topic else queue
+
+
 def native_facts(message: ferrymq.Message) -> Facts:
     inner = _without_mqdlh(message)
     facts = {
@@ -90,30 +96,36 @@ def native_facts(message: ferrymq.Message) -> Facts:
     for name in ("Topic", "Subscription", "Expiration"):
         facts[name] = message.properties.get(f"mqext.DeadLetter{name}")
     if not (message.failure and message.failure.HasField("current")):
-        reason = None if inner is message else int.from_bytes(message.data[8:12], "little")
-        return facts | {"Reason": reason}
+        assert inner is message, "an MQDLH without a failure record"
+        return facts | {"Reason": None}
     death = message.failure.current
     return facts | {
         "Reason": death.reason,
-        "Queue": death.queue,
+        "Queue": _origin(death.queue, facts["Topic"], facts["Subscription"]),
         "QueueManager": death.queue_manager,
         "Cause": death.cause or None,
         "Attempts": death.failed,
     }
 
 
+def _text(markup: str) -> str:
+    return html.unescape(re.sub("<.*?>", "", markup))
+
+
 def _json_facts(document: dict) -> Facts:
     death, body = document["dead_letter"] or {}, document["body"]
+    subscriber = death.get("origin_topic"), death.get("origin_subscription")
     # Only the EBCDIC bodies are not valid UTF-8.
     if document["encoding"] == "base64":
         body = base64.b64decode(body).decode("cp500")
     return {
         "body": body,
+        "type": "text" if (document | death)["format"] == "MQSTR" else "bytes",
         "persistent": document["persistence"] == "persistent",
         "id": document["message_id"],
         "JMSMessageID": document.get("jms_message_id"),
         "Reason": death.get("mqrc"),
-        "Queue": death.get("origin_queue"),
+        "Queue": _origin(death.get("origin_queue"), *subscriber),
         "QueueManager": death.get("origin_qmgr"),
         "Cause": death.get("cause") or None,
         "Attempts": death.get("attempts"),
@@ -162,6 +174,9 @@ class CommandLine(Interface):
     def find(self, queue: str, message_id: str) -> dict[str, Facts]:
         return self._browse(queue, f"--id={message_id}")
 
+    def of_origin(self, queue: str, origin: str) -> dict[str, Facts]:
+        return self._browse(queue, f"--origin={origin}")
+
     def _browse(self, queue: str, option: str) -> dict[str, Facts]:
         lines = self.site.cli("dlq", "browse", queue, option, "-ondjson").splitlines()
         return {each["properties"]["label"]: _json_facts(each) for each in map(json.loads, lines)}
@@ -181,6 +196,9 @@ class Rest(Interface):
 
     def find(self, queue: str, message_id: str) -> dict[str, Facts]:
         return self._browse(queue, message_id=message_id)
+
+    def of_origin(self, queue: str, origin: str) -> dict[str, Facts]:
+        return self._browse(queue, origin=origin)
 
     def _browse(self, queue: str, **search: str) -> dict[str, Facts]:
         documents = self.documents(queue, **search)
@@ -210,34 +228,57 @@ class Console(Interface):
     def find(self, queue: str, message_id: str) -> dict[str, Facts]:
         return self._browse(queue, id=message_id)
 
+    def of_origin(self, queue: str, origin: str) -> dict[str, Facts]:
+        return self._browse(queue, origin=origin)
+
     def _browse(self, queue: str, **search: str) -> dict[str, Facts]:
-        listing = self.site.get("/console/queues/messages", queue=queue, **search).text
+        search |= {"qmgr": self.site.qmgr, "queue": queue}
+        listing = self._page(f"/console/queues/messages?{urlencode(search)}")
         links = set(re.findall(r'href="(/console/queues/message\?.*?)"', listing))
-        return dict(self._message(self.site.web.get(html.unescape(link)).text) for link in links)
+        seen = dict(self._message(self._page(html.unescape(link))) for link in links)
+        if after := re.search(r'after=(\d+)"[^>]*>Next page', listing):
+            seen |= self._browse(**search | {"after": after[1]})
+        return seen
+
+    def _page(self, address: str) -> str:
+        """No page may show a managed queue, as text or in a field."""
+        response = self.site.web.get(address)
+        assert response.status_code == 200, (address, response.text)
+        fields = re.findall(r'<input (?![^>]*type="hidden").*?>', response.text)
+        shown = re.findall(r".{0,60}SYSTEM\.MANAGED\.", " ".join([_text(response.text), *fields]))
+        assert not shown, (address, shown)
+        return response.text
+
+    def check_names(self) -> None:
+        """The log, and a subscription's group with its list and the preview of its retry."""
+        self._page(f"/console/dead-letters/log?qmgr={self.site.qmgr}")
+        pattern = r'href="/console/queues/messages\?([^"]*origin=SYSTEM[^"]*)"'
+        overview = f"/console/dead-letters?qmgr={self.site.qmgr}&search=SYSTEM.MANAGE"
+        query = html.unescape(wait_until(lambda: re.search(pattern, self._page(overview)))[1])
+        page = self._page(f"/console/queues/messages?{query}")
+        assert "Origin: " in page, page
+        self._submit(page, "preview", action="retry", **dict(parse_qsl(query)))
 
     @staticmethod
     def _message(page: str) -> tuple[str, Facts]:
-        def text(markup: str) -> str:
-            return html.unescape(re.sub("<.*?>", "", markup))
-
-        shown = {name: text(value) for name, value in re.findall("<dt>(.*?)</dt>(.*?)</dd>", page)}
+        shown = {name: _text(value) for name, value in re.findall("<dt>(.*?)</dt>(.*?)</dd>", page)}
         [(origin, qmgr, reason)] = re.findall(
-            r"Failed on (.*) at (\w+) · .*? · \D*(\d+)", text(page)
+            r"Failed on (.*) at (\w+) · .*? · \D*(\d+)", _text(page)
         )
+        before = page.partition("Failed on ")[0]
         facts = {
+            "body": _text(re.search("<code>(.*?)</code></pre>", page)[1]),
+            "type": "text" if shown.get("Format") == "MQSTR" else "bytes",
+            "Attempts": int(shown["Failed deliveries"]),
+            "headline": _text(re.findall("<strong.*?>(.*?)</strong>", before)[-1]),
             "persistent": shown["Persistent"] == "Yes",
             "id": shown["Message id"],
             "JMSMessageID": shown.get("JMS message id"),
             "Reason": int(reason),
+            "Queue": origin,
             "QueueManager": qmgr,
             "Expiration": _milliseconds(shown.get("Original expiry")),
         }
-        if "Failed deliveries" in shown:
-            facts["Attempts"] = int(shown["Failed deliveries"])
-        if subscriber := re.fullmatch("topic (.*?)(?:, subscription (.*))?", origin):
-            facts["Topic"], facts["Subscription"] = subscriber.groups()
-        else:
-            facts["Topic"], facts["Queue"] = None, origin
         return re.search(r">(\w+/\w+/\w+)<", page)[1], facts
 
     def retry(self, queue: str, cases: list[Case]) -> None:
@@ -257,7 +298,7 @@ class Console(Interface):
         assert response.status_code == 303, response.text
 
         def ended() -> str:
-            page = self.site.web.get(response.headers["location"]).text
+            page = self._page(response.headers["location"])
             return "" if 'value="cancel"' in page else page
 
         return wait_until(ended)

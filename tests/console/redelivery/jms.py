@@ -54,7 +54,7 @@ class Jms:
         answers = []
         while (line := self._process.stdout.readline()) != "\n":
             assert line, "the JVM has ended"
-            answers.append(dict(parse_qsl(line.strip())))
+            answers.append(dict(parse_qsl(line.strip(), keep_blank_values=True)))
         if answers and "error" in answers[-1]:
             raise JmsError(f"{call}: {answers[-1]['error']}")
         return answers

@@ -84,6 +84,18 @@ class Site(ExitStack):
     def mqsc(self, *commands: str) -> str:
         return self.cli("mqsc", *(f"--execute={command}" for command in commands))
 
+    def stop_way_back(self) -> None:
+        """Keeps the retries of QM2 on its transmission queue."""
+        self._at_qm2("STOP CHANNEL(QM2.TO.QM1)")
+        wait_until(lambda: "STATUS(STOPPED)" in self._at_qm2("DISPLAY CHSTATUS(QM2.TO.QM1)"))
+
+    def start_way_back(self) -> None:
+        self._at_qm2("START CHANNEL(QM2.TO.QM1)")
+
+    def _at_qm2(self, command: str) -> str:
+        options = ["--url", self.cluster.url("QM2"), "-m", "QM2"]
+        return self.cluster.run(*options, "mqsc", f"--execute={command}")
+
     def get(self, path: str, **parameters: object):
         """The queue manager is this site's, unless the parameters name another."""
         response = self.web.get(path, params={"qmgr": self.qmgr, **parameters})

@@ -133,6 +133,12 @@ async fn automatic_queues_do_not_escape_profiles_by_their_adapted_names() {
         nodes.expect_logged(&["AMQ8077W"]);
         proton.run_cases(&Endpoint::of(&nodes, 1), &["test_automatic_names.py"]);
         nodes.wait_logged(1, "only the adapted name is known").await;
+        nodes
+            .wait_logged(
+                1,
+                "1D5100EAFFC7695A') OBJTYPE(QUEUE) PRINCIPAL('app') AUTHADD(",
+            )
+            .await;
     }
 }
 

@@ -8,6 +8,7 @@ mod export;
 mod log;
 mod messages;
 mod previews;
+mod queue_names;
 mod rules_tables;
 mod undo;
 

@@ -84,7 +84,16 @@ fn a_subscription_has_the_policy_of_its_topic_and_a_queue_of_its_name() {
         .find(|word| word.starts_with("SYSTEM.MANAGED."))
         .expect("a queue");
     node.run(&format!("get {queue} --rollback"));
-    node.run("dlq retry BAD.SUB.BILLING --all");
+    assert_has(
+        &node.metrics(),
+        "dlq=BAD.SUB.BILLING,topic=prices/eu,subscription=BILLING,reason=2362} 1.0",
+    );
+    let retried = node.run("dlq retry BAD.SUB.BILLING --all");
+    let log = node.run("dlq log");
+    assert_has(&log, "topic prices/eu, subscription BILLING");
+    for text in [retried, log] {
+        assert!(!text.contains("SYSTEM.MANAGED."), "{text}");
+    }
     assert_eq!(node.depth(queue), 1);
     node.mqsc("ALTER QMGR SUBDLQ(TOPIC)");
     node.run(&format!("get {queue} --rollback"));

@@ -24,6 +24,7 @@ async fn regression_init_closes_queues_of_failed_messages_and_keeps_administrato
         "EXP.PAYROLL",
         "ORDERS.BACKOUT",
         "PAYROLL;POISON",
+        "SYSTEM.FALLBACK.DEAD.LETTERS",
     ] {
         for command in [format!("browse {queue}"), format!("put {queue} x")] {
             let error = cli_error(&nodes, &format!("{command} {app}"));
@@ -44,6 +45,36 @@ async fn regression_init_closes_queues_of_failed_messages_and_keeps_administrato
 
     let error = cli_error(&nodes, &format!("get AMQ.OTHERS {app}"));
     assert!(error.contains("2035"), "{error}");
+
+    let grant = |profile: &str| {
+        format!(
+            "SET AUTHREC PROFILE('{profile}') OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(BROWSE)"
+        )
+    };
+    // Earlier releases of `init` wrote no record for reply queues.
+    let delete = "DELETE AUTHREC PROFILE('AMQ.**') OBJTYPE(QUEUE) GROUP('Applications')";
+    run(&nodes, 1, delete).await;
+    let browse = format!("browse AMQ.Z00000000000001_ {app}");
+    let error = cli_error(&nodes, &browse);
+    assert!(error.contains("2035"), "{error}");
+    run(&nodes, 1, &grant("AMQ.**")).await;
+    let error = cli_error(&nodes, &browse);
+    assert!(error.contains("2085"), "{error}");
+
+    run(&nodes, 1, &grant("**?POISON")).await;
+    run(&nodes, 1, &grant("SYSTEM.**")).await;
+    // An automatically created queue can have this origin.
+    let error = cli_error(&nodes, &format!("browse SUB.orders;POISON {app}"));
+    assert!(error.contains("2085"), "{error}");
+    for label in ["SYSTEM.SUB.billing:sub", "SYSTEM.TOPIC.prices"] {
+        let browse = format!("browse {label};POISON {app}");
+        let error = cli_error(&nodes, &browse);
+        assert!(error.contains("2035"), "{error}");
+        run(&nodes, 1, &grant(label)).await;
+        // The open is now allowed, and finds no queue.
+        let error = cli_error(&nodes, &browse);
+        assert!(error.contains("2085"), "{error}");
+    }
 
     add_user(&nodes, "alice --role administrator");
     let error = cli_error(

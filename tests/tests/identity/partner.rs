@@ -3,7 +3,7 @@
 use ferrymq_client::wire;
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::{assert_has, text};
-use ferrymq_tests::traffic::put_to;
+use ferrymq_tests::traffic::{get_from, put_to};
 use ferrymq_tests::warnings::REFUSALS;
 
 use crate::identity::support::{cli, run};
@@ -124,6 +124,30 @@ async fn a_partner_exchanges_messages_and_its_ca_issues_nobody_else() {
     nodes.wait_depth(2, "PAYMENTS", 2).await;
     nodes.wait_depth(1, "DLQ", 1).await;
     nodes.wait_depth(1, "FROM.BANK", 1).await;
+
+    // So would the retry of a dead letter whose record names QM2.
+    run(&nodes, 1, "DEFINE QLOCAL(QM2) USAGE(XMITQ)").await;
+    let backout = "DEFINE QREMOTE(BACKOUT) RNAME(FROM.BANK) RQMNAME(QM1);DEFINE QLOCAL(WORK) DEFPSIST(YES) BOTHRESH(1) BOQNAME(BACKOUT)";
+    run(&nodes, 2, backout).await;
+    let session = bank.session().await.unwrap();
+    bank.put(put_to("WORK", "failed")).await.unwrap();
+    let unit = session.begin(None).await.unwrap();
+    session.get(get_from("WORK"), Some(unit)).await.unwrap();
+    session.back(unit).await.unwrap();
+    nodes.wait_depth(1, "FROM.BANK", 2).await;
+    nodes.wait_depth(2, "QM1", 0).await;
+    let (retried, report) = attempt(&nodes, "dlq retry FROM.BANK --origin WORK");
+    assert!(!retried && report.contains("WORK@QM2"), "{report}");
+    // The bank's users and its history stay at the bank.
+    let dead = cli(&nodes, "dlq browse FROM.BANK --origin WORK -o ndjson");
+    let dead: serde_json::Value = serde_json::from_str(&dead).unwrap();
+    assert_eq!(dead["dead_letter"]["attempts"], 1, "{dead}");
+    let shown = cli(
+        &nodes,
+        &format!("dlq show {}", dead["message_id"].as_str().unwrap()),
+    );
+    assert_has(&shown, "Cause: ");
+    assert!(!shown.contains("Last consumer"), "{shown}");
 
     nodes
         .wait_logged(1, "CA is not trusted for channel QM3.TO.QM1")

@@ -3,7 +3,7 @@
 
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::{assert_has, json, text};
-use ferrymq_tests::traffic::{described, put_to, subscribe_to};
+use ferrymq_tests::traffic::{described, get_from, put_to, subscribe_to};
 
 use super::installation::Installation;
 use super::partner::block;
@@ -180,6 +180,56 @@ async fn regression_a_partner_with_one_of_our_names_gets_its_retries_and_causes_
             "{channel}"
         );
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn regression_replies_reports_and_retries_return_between_two_default_installations() {
+    let mut ours = Installation::create("ferrymq init ours", 2);
+    let mut bank = Installation::create("ferrymq init bank", 2);
+    for side in [&ours, &bank] {
+        side.expect_logged(&["FMQ9819W"]);
+    }
+    join(&mut ours, &mut bank);
+    // QM1 cannot name another QM1, so the bank calls ours US.
+    ours.mqsc(1, "DEFINE QREMOTE(US) RQMNAME(QM1)\nDEFINE QLOCAL(WORK)\nSET AUTHREC PROFILE('*.ID.*') OBJTYPE(RQMNAME) PRINCIPAL('bank') AUTHADD(PUT,SETALL)");
+    let script = "DEFINE QREMOTE(OUT) RNAME(FROM.BANK) RQMNAME(US) XMITQ(QM1)
+        DEFINE QLOCAL(WORK) DEFPSIST(YES) BOTHRESH(1) BOQNAME(OUT)
+        ALTER CHANNEL(QM1.TO.BANK) CHLTYPE(RCVR) MCAUSER('ferrymq-mca')
+        SET AUTHREC PROFILE(QM2) OBJTYPE(RQMNAME) PRINCIPAL('ferrymq-mca') AUTHADD(PUT,SETALL)";
+    bank.mqsc(1, script);
+
+    for node in [1, 2] {
+        let name = bank.name(node);
+        bank.app(&format!(
+            "put OUT request --persistent --reply-to ORDERS@{name}"
+        ));
+        let reply = ["reply", "FROM.BANK", "--echo", "--count=1", "--wait=60s"];
+        let refusal = text(&ours.run_as("app", &reply).stderr);
+        assert_has(&refusal, &format!("no route to {name}.ID."));
+        let advice = &refusal[refusal.find("DEFINE").unwrap()..refusal.find("XMITQ('").unwrap()];
+        ours.mqsc(1, &format!("{advice}XMITQ(BANK)"));
+        ours.app(&reply.join(" "));
+        bank.wait_depth(node, "ORDERS", 1);
+    }
+    assert_eq!(bank.app("get ORDERS --wait 60s"), "request");
+
+    bank.mqsc(1, "DEFINE QREMOTE(US) RQMNAME(US) XMITQ(QM1)");
+    put_undeliverable(&bank, "US", ("REPLY.QM1", "")).await;
+    bank.wait_depth(1, "REPLY.QM1", 1);
+
+    bank.app("put WORK failed");
+    let client = bank.client().await;
+    let session = client.session().await.unwrap();
+    let unit = session.begin(None).await.unwrap();
+    session.get(get_from("WORK"), Some(unit)).await.unwrap();
+    session.back(unit).await.unwrap();
+    ours.wait_depth(1, "FROM.BANK", 1);
+    bank.wait_depth(1, "QM1", 0);
+    assert_has(
+        &ours.admin("dlq retry FROM.BANK --origin WORK"),
+        "WORK@QM1.ID.",
+    );
+    assert_eq!(bank.app("get WORK --wait 60s"), "failed");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -3,6 +3,7 @@
 mod cluster;
 mod damage;
 mod disk;
+mod failed_publications;
 mod identity;
 mod process;
 mod support;

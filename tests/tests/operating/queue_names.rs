@@ -89,3 +89,18 @@ fn regression_every_interface_takes_and_shows_the_applications_name() {
         done
     "#);
 }
+
+#[test]
+fn regression_a_name_with_the_same_hash_does_not_remove_messages() {
+    run(r#"
+        first=orders.notification-email-queue.olgupdlbdvdayfibqkadsmiyjpdegpzomdgdekuentsbkmnrnevipdhtbczsdrlf
+        second=orders.notification-email-queue.guiiyciqzxxvcarfdposjrzmigjkkmukfvxiornjrfvbzcxnwidiuiqcvburxykq
+        name_long_queue
+        ferrymq mqsc -e "DEFINE QLOCAL('$first')"
+        ferrymq put $first kept
+        for command in "CLEAR QLOCAL('$second')" "DELETE QLOCAL('$second') PURGE"; do
+            if ferrymq mqsc -e "$command"; then false; fi
+        done
+        has kept ferrymq get $first
+    "#);
+}

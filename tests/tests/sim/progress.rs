@@ -47,7 +47,6 @@ fn assert_eventful(runs: &[Statistics]) {
         Hold::ReceiverStopped,
         Hold::RetriesExhausted,
         Hold::Undeliverable,
-        Hold::BelowTriggerDepth,
     ] {
         assert!(
             runs.iter().any(|run| run.holds.contains(&hold)),

@@ -44,14 +44,14 @@ fn name(request: &pb::MoveMessagesRequest, text: &str) -> Html {
     let Some(first) = text.trim().lines().next() else {
         return "No cause recorded".into();
     };
-    let origin = request
-        .filter
-        .as_ref()
-        .and_then(|it| it.origin_queue.as_deref());
+    let filter = request.filter.as_ref();
+    let origin = filter.and_then(|it| it.origin_queue.as_deref());
+    let selector = filter.and_then(|it| it.selector.as_deref());
     let list = Params::default()
         .with("qmgr", &request.queue_manager)
         .with("queue", &request.queue)
         .with("origin", origin.unwrap_or_default())
+        .with("selector", selector.unwrap_or_default())
         .with("text", first);
     ui::link(&list.url("queues/messages"), cause::headline(text, 160))
 }

@@ -150,13 +150,13 @@ fn editor(visit: &Visit, message: &Message, values: &Params) -> Html {
                 + Field::checkbox(&remove, "Remove", values.has(&remove)),
         ));
     }
-    let origin = message.death.as_ref().map_or("", |death| &death.queue);
+    let origin = message.origin();
     let form = form
         .field(ui::tag("h3", "", "Add a string property"))
         .field(field("new_name", "Name"))
         .field(field("new_value", "Value"))
         .field(ui::tag("h3", "", "Destination"))
-        .field(field("target", "Queue, if not the origin").example(origin))
+        .field(field("target", "Queue, if not the origin").example(&origin))
         .primary("Review changes", "");
     ui::card("Message", form)
 }

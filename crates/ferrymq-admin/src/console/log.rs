@@ -3,6 +3,7 @@
 use axum::body::Body;
 use axum::response::Response;
 use ferrymq_deadletter::cause_label;
+use ferrymq_message::log_texts;
 use ferrymq_proto::admin_v1 as pb;
 use futures::StreamExt as _;
 use time::OffsetDateTime;
@@ -133,19 +134,19 @@ fn row(
 ) -> [Html; 7] {
     let id = hex::encode(&entry.message_id);
     let history = visit.params.only(&["qmgr"]).with("id", &id);
+    let [from, to, detail] = log_texts(&entry.from, &entry.to, &entry.detail);
     // An entry has only the hash of its cause, so the numbers are unknown.
     let group = snapshot
         .cause(visit.qmgr(), entry.cause_hash)
-        .filter(|text| !text.is_empty() && entry.detail.is_empty());
+        .filter(|text| !text.is_empty() && detail.is_empty());
     let detail = group.map_or_else(
-        || format::shorten(&entry.detail, 160),
+        || format::shorten(detail, 160),
         |text| format!("Group: {}", cause::headline(&cause_label(text), 160)),
     );
     cells![
         ui::time(entry.time_ms),
         ui::badge(Tone::Neutral, &entry.reason.replace('_', " ")),
-        Html::from(&entry.from)
-            + ui::detail(format!("to {}", entry.to)).only_if(!entry.to.is_empty()),
+        Html::from(from) + ui::detail(format!("to {to}")).only_if(!to.is_empty()),
         Html::from(detail) + ui::detail(ui::reason(entry.reason_code)),
         &entry.who,
         ui::link(&history.url(&visit.page), dead_letters::short_id(&id)),

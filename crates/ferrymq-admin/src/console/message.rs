@@ -1,7 +1,7 @@
 //! One message: its failure, body, properties and descriptor.
 
 use axum::response::Response;
-use ferrymq_message::{Message, property_text};
+use ferrymq_message::{Message, property_text, queue_text};
 use ferrymq_proto::{admin_v1 as pb, v1};
 
 use super::operations::Offer;
@@ -176,8 +176,17 @@ fn history(visit: &Visit, message: &Message, record: &v1::FailureRecord) -> Html
         ),
     ]);
     let rows = record.deaths.iter().map(|past| {
+        let is_origin = message
+            .death
+            .as_ref()
+            .is_some_and(|it| it.queue == past.queue);
+        let queue = if is_origin {
+            message.origin()
+        } else {
+            queue_text(&past.queue).to_owned()
+        };
         cells![
-            Html::from(&past.queue) + ui::detail(ui::reason(past.reason)),
+            Html::from(queue) + ui::detail(ui::reason(past.reason)),
             past.count,
             ui::time(past.last_ms)
         ]

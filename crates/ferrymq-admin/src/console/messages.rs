@@ -3,6 +3,7 @@
 use axum::response::{IntoResponse, Redirect, Response};
 use ferrymq_message::Message;
 use ferrymq_proto::admin_v1 as pb;
+use ferrymq_types::Subscriber;
 
 use super::operations::Offer;
 use super::params::Params;
@@ -164,12 +165,26 @@ fn filter_bar(visit: &Visit) -> Form {
         &visit.params.only(&["qmgr", "queue"]).url(&visit.page),
         "Clear",
     );
+    // The link of a group names its managed queue, because a topic would select other groups too.
+    let origin = visit.params.text("origin");
+    let mut kept = vec!["qmgr", "queue", "reason", "cause"];
+    let origin = if Subscriber::is_queue_name(origin) {
+        kept.push("origin");
+        let text = visit.app.monitor.snapshot().origin(visit.qmgr(), origin);
+        ui::note(format!("Origin: {text}"))
+    } else {
+        Html::from(
+            visit
+                .field("origin", "Origin")
+                .example("ORDERS or topic prices/eu"),
+        )
+    };
     visit
-        .filter(&["qmgr", "queue", "reason", "cause"])
+        .filter(&kept)
         .field(visit.field("text", "Cause contains"))
         .field(visit.field("contains", "Body contains"))
         .field(visit.field("selector", "Selector").example("region = 'EU'"))
-        .field(visit.field("origin", "Origin queue"))
+        .field(origin)
         .field(visit.field("id", "Message id"))
         .field(visit.field("correl", "Correlation id"))
         .field(visit.field("state", "State").select(&states::FILTERS))

@@ -384,7 +384,7 @@ fn summary(visit: &Visit, operation: &Operation, counts: &pb::MoveMessagesRespon
             "",
             format!(
                 "{}: {}",
-                target.queue,
+                snapshot.origin(&request.queue_manager, &target.queue),
                 format::plural(target.count, "message")
             ),
         )
@@ -409,7 +409,12 @@ fn summary(visit: &Visit, operation: &Operation, counts: &pb::MoveMessagesRespon
                 .map(|text| ui::cause::headline(&ferrymq_deadletter::cause_label(text), 160))
         ),
         ("Cause contains", filter.cause_text),
-        ("Origin", filter.origin_queue),
+        (
+            "Origin",
+            filter
+                .origin_queue
+                .map(|name| snapshot.origin(&request.queue_manager, &name))
+        ),
         ("Reason", filter.reason.map(ui::reason)),
         (
             "Cause hash",

@@ -6,10 +6,11 @@ mod history;
 mod holds;
 mod sample;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use ferrymq_message::{origin_text, queue_text};
 use ferrymq_proto::admin_v1 as pb;
 use futures::future::join_all;
 use tokio::time::{sleep, timeout};
@@ -83,6 +84,24 @@ impl Snapshot {
             .iter()
             .find(|group| group.cause_hash == Some(hash))?;
         Some(&group.cause)
+    }
+
+    /// `QUEUE` or `QUEUE@QMGR` for people: a managed queue is named by the subscription of its dead letters on `qmgr`.
+    pub(crate) fn origin(&self, qmgr: &str, name: &str) -> String {
+        let (queue, there) = name.split_once('@').unwrap_or((name, ""));
+        let groups = self.get(qmgr).into_iter().flat_map(|it| &it.groups);
+        let mut texts: BTreeSet<_> = groups
+            .filter(|it| {
+                it.origin_queue == queue && (there.is_empty() || it.origin_queue_manager == there)
+            })
+            .map(|it| origin_text(name, Some(&it.origin_topic), Some(&it.origin_subscription)))
+            .collect();
+        match texts.pop_first() {
+            Some(first) => texts
+                .iter()
+                .fold(first, |all, next| format!("{all}; {next}")),
+            None => queue_text(name).to_owned(),
+        }
     }
 
     pub(crate) fn available(&self) -> impl Iterator<Item = (&str, &Sample)> {

@@ -32,11 +32,27 @@ impl ReceiverMca {
     /// Takes the count that came with the bind, before the bind is handed in.
     ///
     /// `previous` is the last machine for the same channel and sender. It accepts no more fast messages of this count.
-    pub fn continue_count(&mut self, mut count: FastCount, previous: Option<&mut Self>) {
+    pub fn continue_count(&mut self, count: FastCount, previous: Option<&mut Self>) {
         let previous = previous.and_then(|machine| machine.tally.as_mut());
-        if let Some(previous) = previous.filter(|tally| tally.count.id == count.id) {
-            previous.is_handed_on = true;
-            count.received = count.received.max(previous.received());
+        let known = previous.map(|tally| {
+            tally.is_handed_on |= tally.count.id == count.id;
+            tally.count
+        });
+        self.continue_saved_count(count, known);
+    }
+
+    /// Its count of fast messages, if the sender keeps one.
+    #[must_use]
+    pub fn fast_count(&self) -> Option<FastCount> {
+        self.tally.as_ref().map(|tally| tally.count)
+    }
+
+    /// As [`ReceiverMca::continue_count`], from the final count of a machine that no longer exists.
+    pub fn continue_saved_count(&mut self, mut count: FastCount, saved: Option<FastCount>) {
+        if let Some(saved) = saved.filter(|saved| saved.id == count.id) {
+            self.details.is_fast_count_complete = saved.binds < count.binds;
+            count.received = count.received.max(saved.received);
+            count.binds = count.binds.min(saved.binds);
         }
         self.tally = Some(Tally {
             count,

@@ -100,11 +100,14 @@ enum Work {
 
 impl Work {
     fn bytes(&self) -> usize {
-        match self {
-            Self::Message(m) => m.message.data_length(),
-            Self::Fast(m) => m.message.data_length(),
-            Self::End(_) => 0,
-        }
+        let message = match self {
+            Self::Message(m) => &m.message,
+            Self::Fast(m) => &m.message,
+            Self::End(_) => return 0,
+        };
+        message
+            .data_length()
+            .saturating_add(message.descriptor.failure_length())
     }
 }
 

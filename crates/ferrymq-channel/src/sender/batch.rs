@@ -64,15 +64,22 @@ pub(super) fn take_header_off(message: &Message, now: Timestamp) -> Result<Outgo
     let rest = bytes.slice(length..);
     let mut descriptor = header.descriptor;
     descriptor.persistence = message.descriptor.persistence;
+    descriptor.complete_reply_to(&message.descriptor.reply_to_queue);
     // The header in front has no place for them.
     descriptor.properties = message.descriptor.properties.clone();
     descriptor.expires_at = message.descriptor.expires_at.or(descriptor.expires_at);
     descriptor.channel_hops = message.descriptor.channel_hops;
     descriptor.add_hop();
     descriptor.put_queue_manager = message.descriptor.put_queue_manager.clone();
+    if let Some(record) = &message.descriptor.failure {
+        descriptor.failure = Some(record.clone());
+        descriptor.record_expiry();
+        if !is_moving(message) {
+            descriptor.failure = descriptor.failure.and_then(|it| it.for_channel());
+        }
+    }
     if is_moving(message) {
-        // The header has no place for the failure history, and rounds the put time.
-        descriptor.failure.clone_from(&message.descriptor.failure);
+        // The header rounds the put time.
         descriptor.put_time = message.descriptor.put_time;
     }
     let (header_left, body) = if in_body {
@@ -81,7 +88,7 @@ pub(super) fn take_header_off(message: &Message, now: Timestamp) -> Result<Outgo
         (rest, message.body.clone())
     };
     Ok(Outgoing {
-        remote_queue: header.remote_queue,
+        remote_queue: descriptor.properties.take_destination(header.remote_queue),
         remote_queue_manager: header.remote_queue_manager,
         message: Message {
             descriptor,

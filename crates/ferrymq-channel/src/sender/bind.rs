@@ -238,7 +238,7 @@ impl SenderMca {
             partner_committed: accepted.last_committed,
         });
         self.phase = Phase::Settling;
-        let lost = self.fast.reconcile(self.details.fast_received);
+        let lost = self.fast.reconcile(self.details);
         self.count_lost(lost, effects);
         let request = Request::SettleSender {
             channel: self.config.channel.base.name.clone(),

@@ -1,12 +1,15 @@
 //! The sender's part in counting each lost fast message once (invariant N2): those that its partner never received.
 
-use crate::FastCount;
+use super::SenderMca;
+use crate::{FastCount, ReceiverDetails};
 
 #[derive(Debug)]
 pub(super) struct FastLedger {
     count: FastCount,
     /// Messages that were sent and are not in the count yet.
     unconfirmed: u64,
+    /// Messages of which the partner could not say whether they arrived.
+    perhaps_lost: u64,
     /// Whether the latest partner keeps the count.
     is_shared: bool,
 }
@@ -14,7 +17,8 @@ pub(super) struct FastLedger {
 impl FastLedger {
     pub(super) const fn new(id: u64) -> Self {
         Self {
-            count: FastCount::new(id, 0),
+            count: FastCount::new(id, 0, 0),
+            perhaps_lost: 0,
             unconfirmed: 0,
             is_shared: false,
         }
@@ -46,9 +50,34 @@ impl FastLedger {
     }
 
     /// Takes the partner's value at a new bind, and returns the number of messages that will never reach it.
-    pub(super) fn reconcile(&mut self, received: Option<u64>) -> usize {
-        self.confirm(received);
-        self.is_shared = received.is_some();
+    pub(super) fn reconcile(&mut self, details: ReceiverDetails) -> usize {
+        self.confirm(details.fast_received);
+        self.is_shared = details.fast_received.is_some();
+        self.count.binds = self.count.binds.saturating_add(1);
+        if !details.is_fast_count_complete {
+            let unknown = core::mem::take(&mut self.unconfirmed);
+            self.perhaps_lost = self.perhaps_lost.saturating_add(unknown);
+        }
         usize::try_from(core::mem::take(&mut self.unconfirmed)).unwrap_or(usize::MAX)
+    }
+}
+
+impl SenderMca {
+    /// Before its first start: continues from the last [`SenderMca::fast_count`] and [`SenderMca::unconfirmed_fast`] of an earlier run.
+    pub const fn continue_saved_count(&mut self, count: FastCount, unconfirmed: u64) {
+        self.fast.count = count;
+        self.fast.unconfirmed = unconfirmed;
+    }
+
+    /// Fast messages that were unconfirmed when the partner lost its count. They are not counted as lost.
+    #[must_use]
+    pub const fn fast_perhaps_lost(&self) -> u64 {
+        self.fast.perhaps_lost
+    }
+
+    /// Whether it has sent fast messages, or has taken over unconfirmed ones.
+    #[must_use]
+    pub const fn carries_fast(&self) -> bool {
+        self.counters.fast_messages > 0 || self.fast.unconfirmed > 0
     }
 }

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use super::pair::Pair;
 use super::{NON_PERSISTENT, PERSISTENT, reason};
-use crate::{ReceiverInput, SenderInput, StopMode, StopStatus};
+use crate::{ReceiverInput, ReceiverMca, SenderInput, StopMode, StopStatus};
 
 fn put(pair: &mut Pair, count: usize) {
     (0..count).for_each(|_| pair.from.put("n", "Q", NON_PERSISTENT));
@@ -71,7 +71,7 @@ fn a_message_that_reaches_a_replaced_receiver_is_not_counted_again() {
 }
 
 #[test]
-fn after_a_restart_of_the_receiver_only_unreported_messages_count_as_lost() {
+fn regression_after_a_crash_of_the_receiver_unreported_messages_are_only_perhaps_lost() {
     let mut pair = Pair::running();
     put(&mut pair, 5);
     pair.pass(Duration::from_millis(100));
@@ -80,8 +80,13 @@ fn after_a_restart_of_the_receiver_only_unreported_messages_count_as_lost() {
     pair.cut();
     assert_eq!(pair.sender.unconfirmed_fast(), 2);
     pair.past.clear();
+    // A bind whose answer is lost does not make the new count complete.
+    let mut unheard = ReceiverMca::new(pair.receiver_config.clone());
+    unheard.continue_count(pair.sender.fast_count(), None);
+    pair.past.push(unheard);
     pair.start();
-    assert_eq!((pair.fast_lost(), pair.sender.unconfirmed_fast()), (2, 0));
+    assert_eq!((pair.fast_lost(), pair.sender.unconfirmed_fast()), (0, 0));
+    assert_eq!(pair.sender.fast_perhaps_lost(), 2);
 }
 
 #[test]

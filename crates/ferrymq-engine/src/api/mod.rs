@@ -29,7 +29,7 @@ pub use effect::{
 pub use listing::{Availability, Listed, Listing, StateCounts};
 pub use message_state::MessageState;
 pub(crate) use message_state::State;
-pub use moves::{Edited, JobControl, Move, MoveFilter, MoveTo, REMOVED_QUEUE};
+pub use moves::{Edited, FALLBACK_QUEUE, JobControl, Move, MoveFilter, MoveTo, REMOVED_QUEUE};
 pub use operation::{EditSummary, Operation};
 pub(crate) use operation::{increment, intervention_of};
 pub use presence::{ConsumerFilter, MoveCounts, Offer, Presence, Readiness};

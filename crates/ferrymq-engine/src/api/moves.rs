@@ -120,3 +120,6 @@ pub enum JobControl {
 
 /// The queue where messages are that were removed and can be brought back.
 pub const REMOVED_QUEUE: &str = "SYSTEM.REMOVED.MESSAGES";
+
+/// The dead-letter queue for failed messages that no other queue accepts, and that their own queue cannot keep safe.
+pub const FALLBACK_QUEUE: &str = "SYSTEM.FALLBACK.DEAD.LETTERS";

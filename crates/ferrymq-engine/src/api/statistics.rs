@@ -35,6 +35,8 @@ pub struct DeadQueueStatistics {
     pub bytes: u64,
     /// Arrivals by origin and reason. The origin is `None` if it is unknown, or beyond the first 1000 pairs.
     pub arrivals: BTreeMap<(Option<QueueName>, ReasonCode), u64>,
+    /// Those of subscriptions, by topic, name and reason. Texts are cut at 256 bytes, and are empty beyond the first 1000 keys.
+    pub subscription_arrivals: BTreeMap<(String, String, ReasonCode), u64>,
 }
 
 /// How far back one category of the message log reaches.

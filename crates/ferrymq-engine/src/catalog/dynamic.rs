@@ -15,7 +15,7 @@ use ferrymq_objects::{
 use ferrymq_types::{ChannelName, ObjectId, QueueName, ReasonCode, Timestamp};
 
 use super::Catalog;
-use crate::api::{ConnectionId, Failure, HandleId, ObjectName};
+use crate::api::{ConnectionId, FALLBACK_QUEUE, Failure, HandleId, ObjectName};
 
 /// Ids of dynamic queues have this bit; those of definitions, which are counted from 1, never do.
 pub(crate) const ID_BIT: u64 = 1 << 63;
@@ -59,7 +59,7 @@ impl Catalog {
         if name.queue_manager.as_ref().is_some_and(|qmgr| qmgr != me) {
             return None;
         }
-        match self.qmgr.queues.get(&name.queue) {
+        match self.qmgr.queue(&name.queue) {
             Some(Queue::Model(model)) => Some(model.clone()),
             Some(Queue::Local(_) | Queue::Remote(_) | Queue::Alias(_)) | None => None,
         }
@@ -86,6 +86,9 @@ impl Catalog {
         let name = &definition.base.name;
         if name.stored_name() != name.mq_name() || name.mq_name().len() >= QueueName::LENGTH_MAX {
             Arc::make_mut(&mut self.long_names).insert(name.clone());
+        }
+        if name.as_str() == FALLBACK_QUEUE {
+            self.owners.set_fallback(definition.base.id);
         }
         let is_served = !self.qmgr.queues.contains_key(name);
         if is_served {
@@ -167,6 +170,9 @@ impl Catalog {
         attributes: &Attributes,
         now: Timestamp,
     ) -> Result<LocalQueue, Failure> {
+        if self.is_fallback(id) {
+            return Err(Failure::of(ReasonCode::OBJECT_TYPE_ERROR, &FALLBACK_QUEUE));
+        }
         let named = attributes.iter().filter_map(|(keyword, value)| {
             let form = ObjectKind::LocalQueue.attribute(keyword).ok()?.form;
             QueueName::new(value.as_str()?)

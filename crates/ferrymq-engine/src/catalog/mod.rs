@@ -15,9 +15,12 @@ use std::sync::Arc;
 use ferrymq_objects::{
     CHANNEL_INITIATION_QUEUE, Command, LocalQueue, Queue, QueueManager, Target, Usage,
 };
-use ferrymq_types::{FailureRecord, HOPS_MAX, Intervention, ObjectId, QueueName, ReasonCode};
+use ferrymq_types::{
+    FailureRecord, HOPS_MAX, Intervention, ObjectId, Properties, QueueName, ReasonCode,
+};
 
 use crate::api::Failure;
+use crate::entry::ROW_BYTES;
 use crate::limits::Limits;
 use dynamic::Dynamic;
 use private::Owners;
@@ -90,11 +93,27 @@ impl Catalog {
 
     /// The name of a queue as rows may have it: in full once every node can read that.
     pub(crate) fn storable(&self, name: &QueueName) -> QueueName {
-        if self.command_version >= Command::VERSION_OF_FULL_NAMES {
-            self.qmgr.full_name(name).clone()
-        } else {
+        if self.command_version < Command::VERSION_OF_FULL_NAMES {
             name.reduced()
+        } else if name.has_two_forms() {
+            // A queue here may have another name with the same hash.
+            name.clone()
+        } else {
+            self.qmgr.full_name(name).clone()
         }
+    }
+
+    /// The properties of a message on a transmission queue to `queue`. 2478 if they have no room for its full name.
+    pub(crate) fn addressed_properties(
+        &self,
+        own: &Properties,
+        queue: &QueueName,
+    ) -> Result<Properties, ReasonCode> {
+        if self.command_version < Command::VERSION_OF_FULL_NAMES {
+            // An older replica would deliver the property to the application.
+            return Ok(own.clone());
+        }
+        own.with_destination(queue)
     }
 
     /// Removes the fields that may not be stored yet from the record of an arriving message.
@@ -104,11 +123,24 @@ impl Catalog {
             *name = self.storable(name);
         }
         if self.command_version < Command::VERSION_OF_STORE_REVISION_1 {
+            if record.foreign().is_some() {
+                // Without its mark it would pass for a failure here.
+                *record = FailureRecord::default();
+            }
             record.intervention.take_if(|done| {
+                (done.foreign, done.original_expiry, done.undelivered) = (None, None, None);
                 (done.refusal, done.transmission_queue, done.subscriber) = (None, None, None);
                 **done == Intervention::default()
             });
         }
+    }
+
+    /// 2031 if a message of this length cannot be stored. A temporary queue asks before it takes a persistent message, which may fail.
+    pub(crate) const fn check_storable(&self, length: u64) -> Result<(), ReasonCode> {
+        if length.saturating_add(ROW_BYTES) > self.limits.write_set_bytes_max {
+            return Err(ReasonCode::MSG_TOO_BIG_FOR_Q_MGR);
+        }
+        Ok(())
     }
 
     /// Whether the disk has room for persistent messages.
@@ -159,7 +191,7 @@ impl Catalog {
     }
 
     pub(crate) fn transmission_queue(&self, name: &QueueName) -> Result<ObjectId, Failure> {
-        match self.qmgr.queues.get(name) {
+        match self.qmgr.queue(name) {
             Some(Queue::Local(q)) => match q.usage {
                 Usage::Transmission => Ok(q.base.id),
                 Usage::Normal
@@ -244,7 +276,7 @@ impl Catalog {
 
     /// The local queue of this name.
     pub(crate) fn local(&self, name: &QueueName) -> Result<ObjectId, ReasonCode> {
-        match self.qmgr.queues.get(name) {
+        match self.qmgr.queue(name) {
             Some(Queue::Local(q)) => Ok(q.base.id),
             Some(Queue::Remote(_) | Queue::Alias(_) | Queue::Model(_)) => {
                 Err(ReasonCode::OBJECT_TYPE_ERROR)

@@ -31,11 +31,17 @@ pub(crate) enum NameFormat<'a> {
 #[derive(Debug, Default)]
 pub(super) struct Owners {
     current: BTreeMap<ObjectId, Owner>,
+    /// The id of [`crate::FALLBACK_QUEUE`], which belongs to the queue manager.
+    fallback: Option<ObjectId>,
     /// The highest number that a queue of an earlier run can have.
     earlier_up_to: u64,
 }
 
 impl Owners {
+    pub(super) const fn set_fallback(&mut self, queue: ObjectId) {
+        self.fallback = Some(queue);
+    }
+
     pub(super) fn remove(&mut self, queue: ObjectId) {
         self.current.remove(&queue);
     }
@@ -53,6 +59,10 @@ impl Catalog {
     /// Earlier runs may have had temporary queues with numbers up to this.
     pub(crate) const fn note_earlier_queues(&mut self, last_number: u64) {
         self.owners.earlier_up_to = last_number;
+    }
+
+    pub(crate) fn is_fallback(&self, queue: ObjectId) -> bool {
+        self.owners.fallback == Some(queue)
     }
 
     pub(crate) fn owner(&self, queue: ObjectId) -> Option<&Owner> {
@@ -88,7 +98,8 @@ impl Catalog {
     /// Whether a new queue of this name would receive another application's late replies. Only a native client, when it reconnects,
     /// creates a temporary queue again.
     pub(crate) fn is_reserved(&self, name: &QueueName, user: &str, is_for_jms: bool) -> bool {
-        match TemporaryName::of(name.as_str()) {
+        // The adapted form of a name receives its replies too.
+        match TemporaryName::of(name.stem().unwrap_or_else(|| name.as_str())) {
             Some(temporary) => is_for_jms || !temporary.is_for(user),
             None => split_counter(name)
                 .is_some_and(|(prefix, _)| prefix != NATIVE_PREFIX && self.is_jms_prefix(prefix)),

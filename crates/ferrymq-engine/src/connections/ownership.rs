@@ -34,9 +34,10 @@ impl Connections {
         (queue, name): (ObjectId, &QueueName),
         wanted: QueueUse,
     ) -> Result<(), Failure> {
-        let Some(owner) = catalog.owner(queue) else {
+        let owner = catalog.owner(queue);
+        if owner.is_none() && !catalog.is_fallback(queue) {
             return Ok(());
-        };
+        }
         let Some((_, is_administrator)) = self.users.get(&connection) else {
             return Ok(());
         };
@@ -45,6 +46,13 @@ impl Connections {
         {
             return Ok(());
         }
+        let Some(owner) = owner else {
+            if *is_administrator {
+                return Ok(());
+            }
+            let text = "it has the failed messages of all users; an operator can retry or move them with `ferrymq dlq`";
+            return Err(Failure::of(ReasonCode::NOT_AUTHORIZED, name).explained(text));
+        };
         // A queue from a permanent model outlives its connection.
         if owner
             .connection

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use ferrymq_types::{
     AccountReason, ChannelName, DeadLetterHeader, Death, Message, MessageDescriptor,
-    QueueManagerName, QueueName, Sequence, Timestamp,
+    QueueManagerName, QueueName, Sequence, Subscriber, Timestamp,
 };
 
 use super::DeadLetters;
+use crate::catalog::Catalog;
 use crate::journal::{Detail, Note};
 
 /// Message log entries for such dead letters. An entry is written once its put is committed.
@@ -63,14 +64,51 @@ pub(crate) fn death_from_header(
     })
 }
 
-/// Records that `channel` dead-lettered a message with this header.
+/// Records that `channel` dead-lettered a message for `destination` with this header.
 pub(crate) fn record_channel(
+    catalog: &Catalog,
     descriptor: &mut MessageDescriptor,
     header: &[u8],
-    me: &QueueManagerName,
+    destination: &str,
     channel: &ChannelName,
 ) {
+    let me = &catalog.qmgr().attributes.name;
     record_header(descriptor, header, me, format!("channel {channel}"));
+    if let Some(name) = long_name(catalog, destination) {
+        complete_origin(descriptor, &name);
+    }
+}
+
+/// Records a dead letter of the queue manager itself if its header cannot hold `destination`, so that a retry reaches no other queue
+/// with the same MQ name.
+pub(crate) fn record_long_destination(
+    catalog: &Catalog,
+    descriptor: &mut MessageDescriptor,
+    header: &[u8],
+    destination: &str,
+) {
+    if let Some(name) = long_name(catalog, destination) {
+        let me = &catalog.qmgr().attributes.name;
+        record_header(descriptor, header, me, catalog.myself());
+        complete_origin(descriptor, &name);
+    }
+}
+
+fn long_name(catalog: &Catalog, text: &str) -> Option<QueueName> {
+    let name = QueueName::new(text).ok()?;
+    (name.needs_full_form() && catalog.storable(&name).has_two_forms()).then_some(name)
+}
+
+fn complete_origin(descriptor: &mut MessageDescriptor, full: &QueueName) {
+    let Some(record) = descriptor.failure.as_deref_mut() else {
+        return;
+    };
+    let current = record.current.iter_mut().map(|death| &mut death.queue);
+    for name in current.chain(record.deaths.iter_mut().map(|past| &mut past.queue)) {
+        if name.as_str() == full.mq_name() {
+            name.clone_from(full);
+        }
+    }
 }
 
 /// Records the death that a header describes, and who caused it.
@@ -84,10 +122,8 @@ pub(crate) fn record_header(
     if let Some(death) =
         header.and_then(|header| death_from_header(&header, me, descriptor.put_time))
     {
-        descriptor
-            .failure
-            .get_or_insert_default()
-            .die(Death { by, ..death }, 0);
+        let record = descriptor.failure.get_or_insert_default();
+        record.fail_delivery(Death { by, ..death });
     }
 }
 
@@ -95,30 +131,36 @@ impl DeadLetters {
     /// A message was put on `queue`, which is for failed messages.
     pub(crate) fn note_put(&mut self, queue: &QueueName, sequence: Sequence, message: &Message) {
         let descriptor = &message.descriptor;
-        let Ok(header) = DeadLetterHeader::read(&message.header) else {
+        let header = DeadLetterHeader::read(&message.header).ok();
+        let record = descriptor.failure.as_deref();
+        let is_new = header.is_some() || record.is_some_and(|it| it.foreign().is_some());
+        let Some(dead) = message.dead_letter().filter(|_| is_new) else {
             return;
         };
-        let record = descriptor.failure.as_deref();
         if record.is_some_and(|record| record.last_intervention().is_some()) {
             // An import has an entry of its own.
             return;
         }
         let death = record.and_then(|record| record.current.as_ref());
-        let is_ours =
-            header.put_application_type == DeadLetterHeader::APPLICATION_TYPE_QUEUE_MANAGER;
+        let ours = header.filter(|it| {
+            it.put_application_type == DeadLetterHeader::APPLICATION_TYPE_QUEUE_MANAGER
+        });
         let note = Note {
             message_id: descriptor.message_id,
-            from: QueueName::new(&header.destination_queue).unwrap_or_else(|_| queue.clone()),
+            from: dead.queue_name().unwrap_or_else(|| queue.clone()),
             to: Some(queue.to_string()),
-            reason: AccountReason::DeadLettered(header.reason),
-            who: match death {
-                Some(death) => death.by.clone(),
-                None if is_ours => format!("queue manager ({})", header.put_application_name),
-                None => format!("application {}", descriptor.put_application_name),
+            reason: AccountReason::DeadLettered(dead.reason()),
+            who: match (death, ours) {
+                (Some(death), _) => death.by.clone(),
+                (None, Some(header)) => format!("queue manager ({})", header.put_application_name),
+                (None, None) => format!("application {}", descriptor.put_application_name),
             },
-            cause_hash: 0,
+            cause_hash: dead.cause_hash(),
             durable: true,
-            detail: Detail::of_dead_letter(descriptor.persistence),
+            detail: Detail {
+                subscription: Some(dead.subscriber().map(Subscriber::label).unwrap_or_default()),
+                ..Detail::of_dead_letter(descriptor.persistence)
+            },
         };
         self.dead_arrivals.uncommitted.insert(sequence, note);
     }

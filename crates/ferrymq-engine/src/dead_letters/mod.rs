@@ -6,6 +6,7 @@
 
 mod alerts;
 mod arrivals;
+mod foreign;
 mod last_cause;
 mod origin;
 mod recovery;
@@ -14,9 +15,6 @@ mod route;
 mod service;
 mod survey;
 mod unpreviewed;
-mod unstored;
-
-use std::collections::BTreeMap;
 
 use ferrymq_types::{ObjectId, ReasonCode, Sequence, Timestamp};
 
@@ -29,9 +27,12 @@ use last_cause::LastCauses;
 use service::Service;
 use unpreviewed::Unpreviewed;
 
-pub(crate) use arrivals::{death_from_header, embedded_header, record_channel, record_header};
+pub(crate) use arrivals::{
+    death_from_header, embedded_header, record_channel, record_header, record_long_destination,
+};
+pub(crate) use foreign::accept_foreign_record;
 pub(crate) use origin::{Origin, dead_letter_header, origin_of, with_header, without_header};
-pub(crate) use refused::{check_publication, check_retry, note_refusal};
+pub(crate) use refused::{check_publication, check_retry, check_subscriber, note_refusal};
 pub(crate) use route::{
     ON_TRANSMISSION_QUEUE, failed_on_foreign_route, is_route_ambiguous, mark_local_failure,
     note_route,
@@ -48,8 +49,6 @@ pub(crate) struct DeadLetters {
     dead_arrivals: Arrivals,
     last_causes: LastCauses,
     unpreviewed: Unpreviewed,
-    /// The demoted messages on permanent queues, with their queues.
-    unstored: BTreeMap<Sequence, ObjectId>,
     /// When the moves of poison messages are tried again.
     poison_retry: Option<Timestamp>,
 }
@@ -87,7 +86,6 @@ impl DeadLetters {
         self.dead_arrivals.forget(sequence);
         self.last_causes.forget(sequence);
         self.unpreviewed.forget(sequence);
-        self.unstored.remove(&sequence);
     }
 
     pub(crate) fn is_poison_retry_due(&self, now: Timestamp) -> bool {

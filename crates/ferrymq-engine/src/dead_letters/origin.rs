@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use ferrymq_types::{
-    DeadLetter, DeadLetterHeader, Death, MessageDescriptor, MessageRow, QueueName, ReasonCode,
-    Subscriber, Timestamp,
+    DeadLetter, DeadLetterHeader, Death, FailureRecord, MessageDescriptor, MessageRow, QueueName,
+    ReasonCode, Subscriber, Timestamp,
 };
 
 use super::route::{ON_TRANSMISSION_QUEUE, route_of};
@@ -26,6 +26,16 @@ pub(crate) struct Origin {
     /// 0 if nothing is known of the cause.
     pub(crate) cause_hash: Option<u64>,
     pub(crate) died: Option<Timestamp>,
+}
+
+impl Origin {
+    /// A queue of this queue manager, without further facts.
+    pub(super) fn local(queue: &QueueName) -> Self {
+        Self {
+            queue: Some(queue.clone()),
+            ..Self::default()
+        }
+    }
 }
 
 /// The dead-letter header that a queue manager put in front.
@@ -81,7 +91,11 @@ pub(crate) fn origin_of(catalog: &Catalog, row: &MessageRow) -> Origin {
         catalog.qmgr().attributes.name.as_str(),
     );
     // After an import, the partner at the end of a route may have this queue manager's name.
-    let is_elsewhere = route.is_some() || !name.is_empty() && name != me;
+    // So may the queue manager that made a foreign record.
+    let foreign = record.and_then(FailureRecord::foreign);
+    let is_elsewhere = route.is_some()
+        || foreign.is_some_and(|it| !it.is_returnable)
+        || !name.is_empty() && name != me;
     Origin {
         queue: dead.queue_name(),
         subscriber: dead.subscriber().cloned(),

@@ -1,5 +1,6 @@
 //! Restores delays, held messages and suspects from stored delivery counts.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ferrymq_types::{DeliveryCount, ObjectId, Sequence, Timestamp};
@@ -9,9 +10,35 @@ use crate::api::State;
 use crate::catalog::Catalog;
 use crate::limits::BACKOUT_THRESHOLD_REACHED;
 use crate::queues::{Failed, Queues};
+use crate::topics::is_managed;
 use crate::transactions::DELIVERED_MARK;
 
 impl DeadLetters {
+    /// Holds the failed messages of managed queues before the queues of ended subscriptions are purged.
+    pub(crate) fn hold_on_managed_queues(
+        &mut self,
+        queues: &mut Queues,
+        subscribed: &BTreeSet<ObjectId>,
+        failed: &[(ObjectId, Sequence, DeliveryCount)],
+    ) {
+        for (queue, sequence, delivery) in failed {
+            let (Some(q), Some(r)) = (queues.get(*queue), &delivery.rejection) else {
+                continue;
+            };
+            let is_available = q
+                .entry(*sequence)
+                .is_some_and(|it| it.state == State::Available);
+            // Without its subscription the threshold is unknown, so any stored failure may have been the last.
+            let is_final = r.is_accounted
+                || r.reason != BACKOUT_THRESHOLD_REACHED
+                || !subscribed.contains(queue);
+            if is_available && is_final && is_managed(q.name()) && !q.name().is_poison_queue() {
+                let failed = Failed::new(r.reason, &r.cause, &r.consumer);
+                self.hold_recovered(queues, *queue, *sequence, failed, r.is_accounted);
+            }
+        }
+    }
+
     /// Messages that failed wait until they are due, as before. One that somebody had when the queue manager ended failed just now. A
     /// clock that stood wrong lets none wait longer than any failure would.
     pub(crate) fn delay_recovered(

@@ -10,6 +10,7 @@ use ferrymq_types::{
 use super::Origin;
 use super::origin::dead_letter_header;
 use crate::api::ObjectName;
+use crate::topics::Topics;
 
 /// Precedes the user in `last_consumer` of such a dead letter, which no application has had.
 const USER: &str = "user ";
@@ -29,7 +30,7 @@ pub(crate) fn note_refusal(record: &mut FailureRecord, channel: &ChannelName, us
 
 /// A dead letter from before command version 13 has its refusal only in the texts that operators see.
 fn refusal_of(record: &FailureRecord) -> Option<Refusal> {
-    let death = record.current.as_ref()?;
+    let death = record.local_death()?;
     let done = record.intervention.as_ref();
     done.and_then(|done| done.refusal.clone()).or_else(|| {
         let channel = ChannelName::new(death.by.strip_prefix("channel ")?).ok()?;
@@ -65,6 +66,26 @@ pub(crate) fn check_publication(
     }
 }
 
+/// Whether a dead letter may go to its subscription. If a receiver made it, the partner has named that subscription.
+pub(crate) fn check_subscriber(
+    objects: &QueueManager,
+    topics: &Topics,
+    row: &MessageRow,
+    origin: &Origin,
+) -> Result<(), ReasonCode> {
+    let subscriber = origin
+        .subscriber
+        .as_ref()
+        .filter(|_| origin.elsewhere.is_none());
+    if let Some(refusal) = row.descriptor.failure.as_deref().and_then(refusal_of)
+        && let Some(queue) = subscriber.and_then(|it| topics.queue_of(it))
+        && may_put(objects, &refusal, &row.descriptor, &Origin::local(queue)) != Some(true)
+    {
+        return Err(ReasonCode::NOT_AUTHORIZED);
+    }
+    Ok(())
+}
+
 /// `None` if the check cannot be repeated, as for a message that another queue manager or an earlier release refused.
 fn is_allowed_now(objects: &QueueManager, row: &MessageRow, origin: &Origin) -> Option<bool> {
     if !records_decide(objects) {
@@ -72,16 +93,31 @@ fn is_allowed_now(objects: &QueueManager, row: &MessageRow, origin: &Origin) -> 
     }
     let descriptor = &row.descriptor;
     let refusal = refusal_of(descriptor.failure.as_ref()?)?;
-    let channel = objects.channels.get(&refusal.channel)?.receiving()?;
-    let by_context = channel.put_authority == PutAuthority::Context;
     let format =
         dead_letter_header(row).map_or_else(|| descriptor.format.clone(), |header| header.format);
-    // After any other reason, the further queues have passed the check already.
-    let checks_further = origin.reason == Some(ReasonCode::NOT_AUTHORIZED);
-    if checks_further && format == MessageDescriptor::FORMAT_DEAD_LETTER_HEADER {
+    if origin.reason == Some(ReasonCode::NOT_AUTHORIZED)
+        && format == MessageDescriptor::FORMAT_DEAD_LETTER_HEADER
+    {
         // Its body names a further queue, and the engine reads no bodies.
         return None;
     }
+    may_put(objects, &refusal, descriptor, origin)
+}
+
+/// Whether the receiver and user in `refusal` may put a message to `origin`; `None` if that channel is gone or a name is invalid.
+pub(super) fn may_put(
+    objects: &QueueManager,
+    refusal: &Refusal,
+    descriptor: &MessageDescriptor,
+    origin: &Origin,
+) -> Option<bool> {
+    if !records_decide(objects) {
+        return Some(true);
+    }
+    let channel = objects.channels.get(&refusal.channel)?.receiving()?;
+    let by_context = channel.put_authority == PutAuthority::Context;
+    // After any other reason, the further queues have passed the check already.
+    let checks_further = origin.reason == Some(ReasonCode::NOT_AUTHORIZED);
     let user = |name: &str| User {
         name: name.to_owned(),
         ..User::default()

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use ferrymq_objects::{Queue, QueueManager};
 use ferrymq_types::{
-    ChannelName, DeadLetterHeader, FailureRecord, MessageDescriptor, MessageRow, QueueManagerName,
-    QueueName,
+    ChannelName, DeadLetter, DeadLetterHeader, FailureRecord, MessageDescriptor, MessageRow,
+    QueueManagerName, QueueName, ReasonCode,
 };
 
 use super::origin::{dead_letter_header, without_header};
@@ -31,7 +31,7 @@ pub(crate) fn note_route(catalog: &Catalog, record: &mut FailureRecord, queue: &
 }
 
 fn channel_of(record: &FailureRecord) -> Option<ChannelName> {
-    ChannelName::new(record.current.as_ref()?.by.strip_prefix("channel ")?).ok()
+    ChannelName::new(record.local_death()?.by.strip_prefix("channel ")?).ok()
 }
 
 /// A record from before command version 13 names only the sender.
@@ -59,20 +59,19 @@ pub(super) fn route_of(objects: &QueueManager, record: &FailureRecord) -> Option
     is_binding.then(|| queue.clone())
 }
 
-/// Marks the MQDLH of a dead letter that failed on an ordinary queue here and now leaves, because its failure record stays behind.
+/// Marks the MQDLH of a dead letter that failed on an ordinary queue here and now leaves, for a receiver that drops its failure record.
 pub(crate) fn mark_local_failure(
     me: &QueueManagerName,
     descriptor: &mut MessageDescriptor,
     header: Bytes,
 ) -> Bytes {
     let failed_here = descriptor.failure.as_deref().is_some_and(|record| {
-        let (death, done) = (record.current.as_ref(), record.intervention.as_ref());
+        let (death, done) = (record.local_death(), record.intervention.as_ref());
         death.is_some_and(|death| death.queue_manager == *me)
             && done.is_none_or(|done| done.transmission_queue.is_none())
     });
     if failed_here
-        && descriptor.format == MessageDescriptor::FORMAT_DEAD_LETTER_HEADER
-        && let Ok(read) = DeadLetterHeader::read(&header)
+        && let Some(read) = DeadLetterHeader::of(descriptor, &header)
         && UNMARKED.contains(&read.put_application_name.as_str())
         && read.destination_queue_manager == me.as_str()
         && let Some(time) = read.time()
@@ -102,6 +101,9 @@ fn is_of_route(author: &str) -> bool {
 /// where its names lead: they may mean a partner that has the name of this or another queue manager.
 pub(crate) fn failed_on_foreign_route(objects: &QueueManager, row: &MessageRow) -> bool {
     let record = row.descriptor.failure.as_deref();
+    if let Some(foreign) = record.and_then(FailureRecord::foreign) {
+        return !foreign.is_returnable;
+    }
     row.descriptor.hops() > 0
         && record.is_none_or(|record| record.current.is_none())
         && dead_letter_header(row).is_some_and(|header| {
@@ -115,8 +117,30 @@ pub(crate) fn failed_on_foreign_route(objects: &QueueManager, row: &MessageRow) 
         })
 }
 
-/// Whether a dead letter failed on an unknown transmission queue, and a remote definition leads to its destination over another
-/// one than `resolved`.
+/// Whether `resolved` leads to a cluster member that was created after a dead letter failed on another queue manager of that name.
+fn leads_to_newer_namesake(
+    objects: &QueueManager,
+    row: &MessageRow,
+    origin: &QueueManagerName,
+    resolved: &QueueName,
+) -> bool {
+    let record = row.descriptor.failure.as_deref();
+    let is_foreign = match record.filter(|record| record.current.is_some()) {
+        Some(record) => record.foreign().is_some(),
+        None => row.descriptor.hops() > 0,
+    };
+    // After 2087, creating the queue manager is the repair.
+    let failed = DeadLetter::of(&row.descriptor, &row.header)
+        .filter(|dead| is_foreign && dead.reason() != ReasonCode::UNKNOWN_REMOTE_Q_MGR)
+        .and_then(|dead| dead.time());
+    let mut members = objects.clusters.ways.get(origin).into_iter().flatten();
+    failed.is_some_and(|time| {
+        members.any(|it| it.channel.transmission_queue == *resolved && it.is_created_after(time))
+    })
+}
+
+/// Whether `resolved` may be the wrong transmission queue for a retry: it leads to a newer namesake of the origin, or the dead letter
+/// failed on an unknown transmission queue and a remote definition leads to its destination over another one.
 pub(crate) fn is_route_ambiguous(
     objects: &QueueManager,
     row: &MessageRow,
@@ -147,4 +171,5 @@ pub(crate) fn is_route_ambiguous(
         Queue::Local(_) | Queue::Alias(_) | Queue::Model(_) => false,
     };
     is_unknown && objects.queues.values().any(is_other_route)
+        || leads_to_newer_namesake(objects, row, queue_manager, resolved)
 }

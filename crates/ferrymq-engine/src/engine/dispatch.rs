@@ -12,6 +12,7 @@ use crate::api::{
     DeadLetterRequest, Failure, Put, Reply, Request, RequestId, Settlement, Source, Step,
 };
 use crate::channels::PartnerState;
+use crate::dead_letters::accept_foreign_record;
 use crate::handlers::backout::backout_handler;
 use crate::handlers::browse::browse_handler;
 use crate::handlers::commit::commit_handler;
@@ -381,6 +382,22 @@ impl Engine {
         if self.channels.is_superseded(connection) {
             return Err(ReasonCode::CHANNEL_SUPERSEDED.into());
         }
+        let is_moving = put.descriptor.placement() == Placement::Moving;
+        if put.descriptor.failure.is_some()
+            && !(is_moving
+                && redistribute_handler!(self)
+                    .destination(connection, &put)
+                    .is_some())
+        {
+            let caller = (&self.connections, connection);
+            accept_foreign_record(
+                &self.catalog,
+                &self.channels,
+                &self.topics,
+                caller,
+                &mut put,
+            );
+        }
         recognise_dead_letter(
             &self.catalog,
             &self.channels,
@@ -388,16 +405,17 @@ impl Engine {
             connection,
             &mut put,
         );
-        if put.descriptor.placement() == Placement::Moving {
+        if is_moving {
             let delivery = transit::unpack(&mut put.descriptor);
             if let Some(to) = redistribute_handler!(self).destination(connection, &put) {
                 return redistribute_handler!(self).receive(step, connection, to, put, &delivery);
             }
             // This queue manager has left the uniform cluster, or the sender is no member: an ordinary put.
-            put.descriptor.failure = None;
             put.options.deliver_at = delivery.due;
         }
         if let Some(to) = self.topics.published_to(&self.catalog, connection, &put)? {
+            // Subscribers get new messages, not dead letters.
+            put.descriptor.failure.take_if(|it| it.foreign().is_some());
             return publish_handler!(self).publish(step, connection, put, to);
         }
         put_handler!(self).put(step, connection, put, names)

@@ -8,6 +8,7 @@ mod receiver;
 mod recovery;
 mod redistribution;
 mod timers;
+mod unstored;
 
 use std::sync::Arc;
 
@@ -42,6 +43,7 @@ use crate::transactions::Transactions;
 
 pub use admission::PutAdmission;
 pub use recovery::EngineBuilder;
+pub use unstored::UnstoredFailure;
 
 /// A queue manager that decides. Fed with inputs by one caller, which performs the effects in their order.
 ///

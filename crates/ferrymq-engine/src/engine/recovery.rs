@@ -1,5 +1,6 @@
 //! From stored rows to an engine.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ferrymq_objects::QueueManager;
@@ -31,6 +32,8 @@ pub struct EngineBuilder {
     pub(crate) faulted: Vec<(ObjectId, Sequence)>,
     /// Messages that jobs sent on their way.
     sent: Vec<(ObjectId, Sequence, u32)>,
+    /// The managed queues of stored subscriptions.
+    subscribed: BTreeSet<ObjectId>,
 }
 
 impl EngineBuilder {
@@ -47,6 +50,7 @@ impl EngineBuilder {
             failed: Vec::new(),
             faulted: Vec::new(),
             sent: Vec::new(),
+            subscribed: BTreeSet::new(),
         }
     }
 
@@ -149,6 +153,7 @@ impl EngineBuilder {
     /// A durable subscription.
     pub fn subscription(&mut self, row: SubscriptionRow) {
         self.engine.journal.number_used(row.number);
+        self.subscribed.extend(row.managed_queue);
         self.engine.topics.recover_subscription(row);
     }
 
@@ -194,6 +199,11 @@ impl EngineBuilder {
                 engine.queues.report_unknown(&mut step, id, name, messages);
             }
         }
+        engine.dead_letters.hold_on_managed_queues(
+            &mut engine.queues,
+            &self.subscribed,
+            &self.failed,
+        );
         subscription_handler!(engine).recover_subscriptions(&mut step);
         // Only now do the queues of subscriptions have their policies.
         engine.dead_letters.delay_recovered(

@@ -20,6 +20,7 @@ impl Engine {
             self.journal.next_tick(),
             self.bodies.next_tick(),
             self.queues.next_tick(),
+            self.queues.next_channel_start(),
             self.routes.is_rerouting().then_some(Timestamp::ZERO),
             self.transactions.next_tick(&self.catalog),
             self.topics.next_end(),
@@ -48,6 +49,7 @@ impl Engine {
         backout_handler!(self).end_idle_units(step);
         subscription_handler!(self).expire_subscriptions(step);
         self.queues.lapse_marks(step.now);
+        self.queues.start_overdue_channels(&self.catalog, step);
         self.tick_keys(step);
         self.go_on_walking(step);
         move_handler!(self).reroute(step);
@@ -89,6 +91,7 @@ impl Engine {
     pub(super) fn clamp(&mut self, now: Timestamp) {
         self.journal.clamp(now);
         self.queues.clamp(now);
+        self.queues.clamp_channel_starts(now);
         self.transactions.clamp(&self.catalog, now);
         self.dead_letters.clamp(now);
     }

@@ -161,9 +161,9 @@ impl CommitHandler<'_> {
             self.bodies
                 .changes_of_removal(*queue, *sequence, entry, &mut changes);
         }
-        let entries = self
-            .journal
-            .account_entries(step.now, unit.notes, &mut changes);
+        let mut notes = unit.notes;
+        self.queues.label_notes(self.catalog, &mut notes);
+        let entries = self.journal.account_entries(step.now, notes, &mut changes);
         let outcome = match record {
             CommitRecord::Outcome => Some(UnitOfWorkRow {
                 id,
@@ -241,7 +241,7 @@ impl CommitHandler<'_> {
         match report {
             Report::To { queue, message } => {
                 let bytes = memory_bytes(&message);
-                let write_bytes = (message.stored_length() as u64).saturating_add(ROW_BYTES);
+                let write_bytes = (message.total_length() as u64).saturating_add(ROW_BYTES);
                 self.put_in_unit(unit, queue, *message, false, bytes, write_bytes);
             }
             Report::Nowhere(note) => {

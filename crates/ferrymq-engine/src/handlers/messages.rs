@@ -169,6 +169,7 @@ impl MessageHandler<'_> {
                 detail: Detail::removal(None),
             });
         }
+        self.queues.label_notes(self.catalog, &mut notes);
         let entries = self.journal.account_entries(step.now, notes, &mut changes);
         let position = self.journal.write_any(step, changes);
         for &(queue, _) in messages {
@@ -209,7 +210,7 @@ impl MessageHandler<'_> {
         message: Message,
     ) -> PendingReport {
         let bytes = memory_bytes(&message);
-        let write_bytes = (message.stored_length() as u64).saturating_add(ROW_BYTES);
+        let write_bytes = (message.total_length() as u64).saturating_add(ROW_BYTES);
         let sequence = self.journal.next_sequence();
         let entry = new_entry(&message, sequence, State::Uncommitted);
         self.insert(queue, sequence, entry, Some(Arc::new(message)));

@@ -10,7 +10,7 @@ use ferrymq_types::{
 };
 
 use super::handler;
-use crate::api::{ConnectionId, Failure, HandleId, Step};
+use crate::api::{ConnectionId, FALLBACK_QUEUE, Failure, HandleId, Step};
 use crate::catalog::{Catalog, ID_BIT, NameFormat};
 use crate::dead_letters::DeadLetters;
 use crate::events::Events;
@@ -97,10 +97,11 @@ impl ProvisioningHandler<'_> {
         mut definition: LocalQueue,
         now: Timestamp,
     ) -> Result<(LocalQueue, Change), ReasonCode> {
-        if self.catalog.is_dynamic_limit_reached() {
+        let is_limited = definition.base.name.as_str() != FALLBACK_QUEUE;
+        if is_limited && self.catalog.is_dynamic_limit_reached() {
             return Err(ReasonCode::RESOURCE_PROBLEM);
         }
-        if !self.catalog.puts_allowed() {
+        if is_limited && !self.catalog.puts_allowed() {
             return Err(ReasonCode::STORAGE_MEDIUM_FULL);
         }
         if self.catalog.is_dynamic_name(&definition.base.name) {

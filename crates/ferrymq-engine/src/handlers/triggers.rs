@@ -9,7 +9,7 @@ use super::handler;
 use crate::api::{Event, State, Step};
 use crate::bodies::{Bodies, memory_bytes};
 use crate::catalog::Catalog;
-use crate::dead_letters::DeadLetters;
+use crate::dead_letters::{DeadLetters, record_long_destination};
 use crate::entry::new_entry;
 use crate::handlers::messages::message_handler;
 use crate::handlers::routing::routing_handler;
@@ -107,6 +107,8 @@ impl TriggerHandler<'_> {
                 me.as_str(),
                 step.now,
             );
+            let name = initiation.base.name.as_str();
+            record_long_destination(self.catalog, &mut message.descriptor, &message.header, name);
             let dead_letters =
                 routing_handler!(self).address_dead_letter(step, ObjectId::ZERO, message);
             if let Some(q) = self.queues.get(queue) {

@@ -80,11 +80,24 @@ pub(crate) struct Note {
 pub(crate) struct Detail {
     pub(crate) operation: Option<u64>,
     pub(crate) text: String,
+    /// The label of the subscription whose queue the entry names; empty if it is unknown, and must not be looked up here.
+    pub(crate) subscription: Option<String>,
     /// The message was taken off a queue for good: a term of the conservation check.
     pub(crate) is_removal: bool,
 }
 
 impl Detail {
+    /// The subscription comes last. Texts by which entries are recognised stay as they are.
+    fn into_text(self) -> String {
+        match (self.text.as_str(), self.subscription.unwrap_or_default()) {
+            ("", label) => label,
+            (text, label) if label.is_empty() || [IMPORTED, PUBLISHED].contains(&text) => {
+                text.to_owned()
+            }
+            (text, label) => format!("{text}; {label}"),
+        }
+    }
+
     pub(crate) fn text(text: &str) -> Self {
         Self {
             text: text.to_owned(),
@@ -232,7 +245,7 @@ impl Journal {
                 cause_hash: note.cause_hash,
                 time: now,
                 operation: note.detail.operation,
-                detail: note.detail.text,
+                detail: note.detail.into_text(),
             });
             if note.durable {
                 changes.push(Change::SetAccount(Arc::clone(&entry)));

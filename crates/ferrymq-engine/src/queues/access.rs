@@ -106,7 +106,7 @@ impl Queues {
             .dead_letter_queue_name
             .as_ref()
             .ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
-        let local = match catalog.qmgr().queues.get(name) {
+        let local = match catalog.qmgr().queue(name) {
             Some(Queue::Local(local)) => local,
             Some(Queue::Remote(_) | Queue::Alias(_) | Queue::Model(_)) => {
                 return Err(ReasonCode::OBJECT_TYPE_ERROR);

@@ -12,6 +12,15 @@ use crate::api::{DeadQueueStatistics, increment};
 use crate::entry::Entry;
 use crate::limits::DEAD_GROUPS_MAX;
 
+/// Bytes of a topic or a subscription's name in the statistics.
+const TEXT_LENGTH_MAX: usize = 256;
+
+/// Counts an arrival under `key`, or under `rest` if there are too many keys.
+fn count_arrival<K: Ord>(counts: &mut BTreeMap<K, u64>, key: K, rest: K) {
+    let has_room = counts.len() < DEAD_GROUPS_MAX || counts.contains_key(&key);
+    increment(counts, if has_room { key } else { rest });
+}
+
 /// Dead letters that came to one queue and left it.
 #[derive(Debug, Default)]
 pub(crate) struct Deaths {
@@ -44,7 +53,9 @@ impl QueueState {
     /// Sets the arrival counters to 0: recovered dead letters arrived before this start.
     pub(super) fn reset_dead_arrivals(&mut self) {
         (self.deaths.came, self.deaths.left) = (0, 0);
-        for count in self.deaths.totals.arrivals.values_mut() {
+        let totals = &mut self.deaths.totals;
+        let of_subscriptions = totals.subscription_arrivals.values_mut();
+        for count in totals.arrivals.values_mut().chain(of_subscriptions) {
             *count = 0;
         }
     }
@@ -67,11 +78,25 @@ impl QueueState {
         self.deaths.came = self.deaths.came.saturating_add(1);
         let totals = &mut self.deaths.totals;
         totals.bytes = totals.bytes.saturating_add(entry.length.into());
-        let mut key = known.origin_and_reason();
-        if totals.arrivals.len() >= DEAD_GROUPS_MAX && !totals.arrivals.contains_key(&key) {
-            key = (None, ReasonCode::NONE);
+        let (origin, reason) = known.origin_and_reason();
+        count_arrival(
+            &mut totals.arrivals,
+            (origin, reason),
+            (None, ReasonCode::NONE),
+        );
+        if let Some(subscriber) = known.subscriber() {
+            let [topic, name] = [&subscriber.topic, &subscriber.name].map(|text| {
+                text.split_at(text.floor_char_boundary(TEXT_LENGTH_MAX))
+                    .0
+                    .to_owned()
+            });
+            let rest = (String::new(), String::new(), ReasonCode::NONE);
+            count_arrival(
+                &mut totals.subscription_arrivals,
+                (topic, name, reason),
+                rest,
+            );
         }
-        increment(&mut totals.arrivals, key);
         self.dead.get_or_insert_default().insert(sequence, known);
         true
     }

@@ -90,6 +90,10 @@ impl Known {
         (QueueName::new(queue).ok(), ReasonCode::new(*reason))
     }
 
+    pub(super) fn subscriber(&self) -> Option<&Subscriber> {
+        self.key.4.as_deref()
+    }
+
     /// `None` if the message is not a dead letter.
     pub(crate) fn of(descriptor: &MessageDescriptor, header: &[u8]) -> Option<Self> {
         let dead = DeadLetter::of(descriptor, header)?;

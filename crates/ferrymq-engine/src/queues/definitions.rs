@@ -1,7 +1,7 @@
 //! Creates, updates and deletes queues as their definitions change.
 
 use ferrymq_objects::{DefinitionType, LocalQueue, Usage};
-use ferrymq_types::{Change, ObjectId, Position, QueueName, Timestamp};
+use ferrymq_types::{Change, ObjectId, Position, QueueName, Subscriber, Timestamp};
 
 use super::Queues;
 use super::dead_groups::Attended;
@@ -180,7 +180,7 @@ impl Queues {
         self.unserved.iter().copied()
     }
 
-    /// The deleted dynamic queues that still have locked messages.
+    /// The deleted dynamic queues that still have locked or failed messages.
     pub(crate) fn retiring(&self) -> Vec<ObjectId> {
         self.retiring.iter().copied().collect()
     }
@@ -244,7 +244,10 @@ impl Queues {
     pub(crate) fn begin_retiring(&mut self, id: ObjectId) {
         if let Some(q) = self.get_mut(id) {
             q.closed = true;
-            q.definition = None;
+            q.last_definition = q.definition.take().filter(|it| {
+                it.definition_type.is_temporary()
+                    || Subscriber::is_queue_name(it.base.name.as_str())
+            });
             q.trigger = None;
             q.performance = None;
             self.unserved.insert(id);

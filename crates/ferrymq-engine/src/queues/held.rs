@@ -4,6 +4,7 @@ use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
 use ferrymq_deadletter::cause_hash;
+use ferrymq_objects::LocalQueue;
 use ferrymq_types::{
     MessageDescriptor, ObjectId, Position, ReasonCode, Rejection, Sequence, Timestamp,
 };
@@ -11,6 +12,7 @@ use ferrymq_types::{
 use super::Queues;
 use super::queue::QueueState;
 use crate::api::{Event, Step};
+use crate::catalog::Catalog;
 use crate::entry::Entry;
 use crate::limits::SELECTION_ROWS_MAX;
 
@@ -27,8 +29,6 @@ pub(crate) enum Leaving {
     TakenBack(Option<Timestamp>),
     /// It waits for a channel of a cluster that is in trouble.
     Rerouted,
-    /// It is a demoted dead letter, and returns to its queue as a stored one.
-    Stored,
 }
 
 /// Why a held message is still on its queue.
@@ -131,6 +131,23 @@ impl Failed {
 }
 
 impl QueueState {
+    /// Whether it was deleted with its subscription or its creator, and may still have failed messages to move.
+    pub(crate) const fn has_ended(&self) -> bool {
+        self.last_definition.is_some()
+    }
+
+    /// Whether it has ended, and each of its messages is in hand or waits to be dead-lettered.
+    pub(crate) fn has_nothing_to_purge(&self) -> bool {
+        let waiting = self.stuck().min(self.poison.len() as u64);
+        let in_hand = self.taken().max(self.uncommitted);
+        self.has_ended() && self.depth() <= waiting.saturating_add(in_hand)
+    }
+
+    /// The definition that applies to its failed messages, also after the queue has ended.
+    pub(crate) fn failure_definition(&self) -> Option<&LocalQueue> {
+        self.definition().or(self.last_definition.as_deref())
+    }
+
     /// Whether a held message needs an operator. A queue that is still faulted has its own alert.
     pub(super) fn needs_held_alert(&self) -> bool {
         self.poison.values().any(|held| match held.cause {
@@ -159,6 +176,20 @@ impl QueueState {
 }
 
 impl Queues {
+    /// Whether the temporary `queue` may take a new persistent message: 2031 if its dead letter could never be stored, and 2192 while
+    /// failed messages wait there for room.
+    pub(crate) fn check_storable(
+        &self,
+        catalog: &Catalog,
+        queue: ObjectId,
+        length: u64,
+    ) -> Result<(), ReasonCode> {
+        if !catalog.puts_allowed() && self.get(queue).is_some_and(|q| !q.poison.is_empty()) {
+            return Err(ReasonCode::STORAGE_MEDIUM_FULL);
+        }
+        catalog.check_storable(length)
+    }
+
     /// Whether a message stays that is to leave, since no queue takes it.
     pub(crate) fn is_held(&self, queue: ObjectId, sequence: Sequence) -> bool {
         let q = self.by_id.get(&queue);
@@ -208,11 +239,11 @@ impl Queues {
         }
     }
 
-    /// The served queues that have held messages.
+    /// The served or ended queues that have held messages.
     pub(crate) fn holding(&self) -> Vec<ObjectId> {
         self.by_id
             .iter()
-            .filter(|(_, q)| !q.poison.is_empty() && q.definition.is_some())
+            .filter(|(_, q)| !q.poison.is_empty() && q.failure_definition().is_some())
             .map(|(id, _)| *id)
             .collect()
     }

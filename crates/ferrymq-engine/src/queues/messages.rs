@@ -261,7 +261,13 @@ impl Queues {
         };
         let position = entry.position;
         match entry.state {
-            State::Available | State::Fetching => self.hide(queue, sequence, State::Damaged),
+            State::Available | State::Fetching => {
+                self.hide(queue, sequence, State::Damaged);
+                if let Some(q) = self.get_mut(queue).filter(|q| q.has_ended()) {
+                    // It can never be moved, and must not keep the queue.
+                    q.poison.remove(&sequence);
+                }
+            }
             // A batch in doubt keeps it: its partner may have it.
             State::Channel => {}
             State::Uncommitted

@@ -89,6 +89,8 @@ pub(crate) struct Queues {
     arrivals: Vec<Arrival>,
     /// Queues whose trigger may be due for another reason.
     trigger_checks: BTreeSet<(ObjectId, Cause)>,
+    /// When transmission queues whose messages are below `TRIGDPTH` or `TRIGMPRI` start their channels anyway.
+    channel_starts: BTreeMap<ObjectId, Timestamp>,
     /// What happened in this step to queues that are watched.
     watched: Vec<(ObjectId, Watched)>,
 }

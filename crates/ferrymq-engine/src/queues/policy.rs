@@ -33,7 +33,7 @@ impl Queues {
     /// failed, from which nothing is dead-lettered again.
     pub(crate) fn threshold(&self, catalog: &Catalog, queue: ObjectId) -> Option<u32> {
         let q = self.by_id.get(&queue)?;
-        let definition = q.definition.as_ref()?;
+        let definition = q.failure_definition()?;
         let threshold = match definition.backout_threshold {
             0 => q.redelivery.as_ref()?.max_failures?,
             threshold => threshold,
@@ -68,8 +68,11 @@ impl Queues {
         if definition.usage != Usage::Transmission {
             return None;
         }
-        let (sent, length) = TransmissionHeader::read(&row.header, now).ok()?;
-        let name = QueueName::new(&sent.remote_queue).ok()?;
+        let (mut sent, length) = TransmissionHeader::read(&row.header, now).ok()?;
+        sent.descriptor
+            .complete_reply_to(&row.descriptor.reply_to_queue);
+        let mut properties = row.descriptor.properties.clone();
+        let name = QueueName::new(&properties.take_destination(sent.remote_queue)).ok()?;
         // Without one a cluster is still to choose.
         let me = || catalog.qmgr().attributes.name.clone();
         let queue_manager = QueueManagerName::new(&sent.remote_queue_manager);
@@ -81,7 +84,7 @@ impl Queues {
         let row = MessageRow {
             descriptor: MessageDescriptor {
                 persistence: outer.persistence,
-                properties: outer.properties.clone(),
+                properties,
                 expires_at: outer.expires_at,
                 failure: outer.failure.clone(),
                 channel_hops: outer.hops(),
@@ -120,7 +123,9 @@ impl Queues {
             return sources.find_map(|q| q.redelivery()?.usage_of_target(name.as_str()));
         };
         let exists = sources.any(|q| match q.subscriber() {
-            Some(subscriber) => qmgr.subscription_label(subscriber).as_str() == origin,
+            Some(subscriber) => qmgr
+                .subscription_poison_queue(subscriber)
+                .is_some_and(|it| it.as_str() == name.as_str()),
             None => q.name().as_str() == origin,
         });
         exists.then_some(Usage::Poison)

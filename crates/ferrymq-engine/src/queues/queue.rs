@@ -48,6 +48,8 @@ pub(crate) struct QueueState {
     pub(super) name: QueueName,
     /// `None`: rows name it and no definition does; it is kept and not served (rule U15).
     pub(super) definition: Option<Box<LocalQueue>>,
+    /// The definition that a temporary or managed queue had when it ended.
+    pub(super) last_definition: Option<Box<LocalQueue>>,
     /// Whether the journal has its row.
     pub(super) row_written: bool,
     pub(super) closed: bool,
@@ -121,6 +123,7 @@ impl QueueState {
             id,
             name,
             definition: None,
+            last_definition: None,
             row_written: false,
             closed: false,
             resting: RestingMessages::default(),

@@ -1,11 +1,12 @@
 //! Gives each queue its redelivery policy: by its name, or by the subscription that it belongs to.
 
 use ferrymq_objects::{Command, QueueManager, Redelivery};
-use ferrymq_types::{FailureRecord, ObjectId, Subscriber};
+use ferrymq_types::{FailureRecord, ObjectId, QueueName, Subscriber};
 
 use super::Queues;
 use super::queue::QueueState;
 use crate::catalog::Catalog;
+use crate::journal::Note;
 
 impl QueueState {
     /// Makes this the managed queue of a subscription.
@@ -27,7 +28,7 @@ impl QueueState {
 
     /// What the policies of `qmgr` say of this queue.
     pub(crate) fn policy_under(&self, qmgr: &QueueManager) -> Option<Redelivery> {
-        let usage = qmgr.usage_of(self.definition.as_deref()?);
+        let usage = qmgr.usage_of(self.failure_definition()?);
         match self.subscriber() {
             Some(subscriber) => qmgr.redelivery_for_subscription(&self.name, usage, subscriber),
             None => qmgr.redelivery_for(self.name.as_str(), usage),
@@ -36,6 +37,31 @@ impl QueueState {
 }
 
 impl Queues {
+    /// Adds the subscription to each log entry that names a managed queue.
+    pub(crate) fn label_notes(&self, catalog: &Catalog, notes: &mut [Note]) {
+        let mut last: Option<&QueueState> = None;
+        for note in notes
+            .iter_mut()
+            .filter(|it| it.detail.subscription.is_none())
+        {
+            let names = [note.from.as_str(), note.to.as_deref().unwrap_or_default()];
+            let managed = names.into_iter().find(|it| Subscriber::is_queue_name(it));
+            note.detail.subscription = managed.and_then(|name| {
+                last = last
+                    .filter(|q| q.name.as_str() == name)
+                    .or_else(|| self.present_or_ended(catalog, name));
+                last?.subscriber().map(Subscriber::label)
+            });
+        }
+    }
+
+    fn present_or_ended(&self, catalog: &Catalog, name: &str) -> Option<&QueueState> {
+        let present = catalog.local(&QueueName::new(name).ok()?).ok();
+        let ids = present.into_iter().chain(self.retiring.iter().copied());
+        ids.filter_map(|id| self.get(id))
+            .find(|q| q.name.as_str() == name)
+    }
+
     /// Adds the subscription of `queue`, if it has one, to the death that has just been recorded.
     pub(crate) fn note_subscriber(
         &self,

@@ -17,7 +17,7 @@
 //!
 //! A transmission queue with `INITQ(SYSTEM.CHANNEL.INITQ)` has no trigger messages: its channel is started, see
 //! [`Queues::trigger_channel`]. The channel initiator has that queue open as long as the queue manager runs. `DEPTH` stays on
-//! there, since no application would switch it on again.
+//! there, since no application would switch it on again. `TRIGDPTH` and `TRIGMPRI` delay the start by at most [`CHANNEL_TRIGGER_WAIT`].
 
 use std::ops::Bound;
 
@@ -33,6 +33,7 @@ use super::{Queues, Woken};
 use crate::api::{Event, State, Step};
 use crate::catalog::{Catalog, starts_channel};
 use crate::journal::Journal;
+use crate::limits::CHANNEL_TRIGGER_WAIT;
 
 /// What is kept of a trigger that is on.
 #[derive(Debug, Default)]
@@ -89,6 +90,8 @@ pub(crate) enum ChannelCause {
     Check,
     /// As `Check`, and the channel has batches in doubt, which only a start can settle.
     InDoubt,
+    /// Messages have waited long enough for `TRIGDPTH` or `TRIGMPRI`.
+    Overdue,
 }
 
 impl QueueState {
@@ -270,13 +273,14 @@ impl Queues {
             }
             ChannelCause::Check => has_messages && is_deep_enough,
             ChannelCause::InDoubt => true,
+            ChannelCause::Overdue => has_messages,
         };
-        if is_due
-            && starts_channel(definition)
+        let can_start = starts_channel(definition)
             && definition.get == Enabled::Yes
             && q.sender.is_none()
-            && usable_initiation_queue(catalog.qmgr(), definition).is_some()
-        {
+            && usable_initiation_queue(catalog.qmgr(), definition).is_some();
+        if can_start && is_due {
+            self.channel_starts.remove(&queue);
             trigger.last = Some(step.now);
             trigger.has_called_channel = true;
             let event = Event::TransmissionQueueTriggered {
@@ -284,6 +288,34 @@ impl Queues {
                 channel: ChannelName::new(&definition.trigger_data).ok(),
             };
             step.report(q.last_change, event);
+        } else if !(can_start && has_messages) {
+            self.channel_starts.remove(&queue);
+        } else if !trigger.has_called_channel {
+            let latest = step.now.saturating_add(CHANNEL_TRIGGER_WAIT);
+            self.channel_starts.entry(queue).or_insert(latest);
+        }
+    }
+
+    pub(crate) fn next_channel_start(&self) -> Option<Timestamp> {
+        self.channel_starts.values().min().copied()
+    }
+
+    pub(crate) fn start_overdue_channels(&mut self, catalog: &Catalog, step: &mut Step<'_>) {
+        let overdue = self
+            .channel_starts
+            .iter()
+            .filter(|(_, at)| **at <= step.now);
+        let overdue: Vec<ObjectId> = overdue.map(|(queue, _)| *queue).collect();
+        for queue in overdue {
+            self.channel_starts.remove(&queue);
+            self.trigger_channel(catalog, step, queue, ChannelCause::Overdue);
+        }
+    }
+
+    /// A clock that steps back does not lengthen the wait.
+    pub(crate) fn clamp_channel_starts(&mut self, now: Timestamp) {
+        for at in self.channel_starts.values_mut() {
+            *at = (*at).min(now.saturating_add(CHANNEL_TRIGGER_WAIT));
         }
     }
 
@@ -379,7 +411,7 @@ fn usable_initiation_queue<'a>(
     qmgr: &'a QueueManager,
     definition: &LocalQueue,
 ) -> Option<&'a LocalQueue> {
-    match qmgr.queues.get(definition.initiation_queue.as_ref()?)? {
+    match qmgr.queue(definition.initiation_queue.as_ref()?)? {
         Queue::Local(local) => {
             let enabled = local.base.put == Enabled::Yes && local.get == Enabled::Yes;
             enabled.then_some(local)

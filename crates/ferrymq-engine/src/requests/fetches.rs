@@ -98,6 +98,26 @@ impl Requests {
         true
     }
 
+    /// The messages that are being read because they must leave their queue.
+    pub(crate) fn leaving(&self) -> BTreeMap<(ObjectId, Sequence), Leaving> {
+        let mut all = BTreeMap::new();
+        for fetching in self.fetches.values() {
+            if let FetchedFor::Leaving(why) = &fetching.what_for {
+                all.insert((fetching.queue, fetching.sequence), why.clone());
+            }
+        }
+        for read in self.row_reads.values() {
+            if let RowsFor::Leaving(LeavingRead { queue, messages }) = read {
+                all.extend(
+                    messages
+                        .iter()
+                        .map(|(sequence, why)| ((*queue, *sequence), why.clone())),
+                );
+            }
+        }
+        all
+    }
+
     /// Ends a read of rows. `None` if it was cancelled.
     pub(crate) fn take_row_read(&mut self, fetch: FetchId) -> Option<RowsFor> {
         self.row_reads.remove(&fetch)

@@ -54,6 +54,24 @@ pub(crate) struct Resolved<'a> {
     pub(crate) is_fixed: bool,
 }
 
+/// An application did not choose a qualified name, so it is told where that comes from.
+fn unresolved(reason: ReasonCode, name: &ObjectName) -> Failure {
+    let failure = Failure::of(reason, &name.queue);
+    match &name.queue_manager {
+        Some(there)
+            if reason == ReasonCode::UNKNOWN_REMOTE_Q_MGR
+                && QueueManagerName::is_qualified(there.as_str()) =>
+        {
+            failure.explained(&format!(
+                "there is no route to {there}, a queue manager whose own name leads to another one here; \
+                 define it with the transmission queue to the partner: {}",
+                there.alias_command("...")
+            ))
+        }
+        Some(_) | None => failure,
+    }
+}
+
 impl Routes {
     /// Forgets the queues and channels that have left the clusters.
     pub(crate) fn retain_turns(&mut self, clusters: &Clusters) {
@@ -96,7 +114,7 @@ impl Routes {
         let failed = |reason| Failure::of(reason, &name.queue);
         let mut found = qmgr
             .resolve_for_output(&name.queue, name.queue_manager.as_ref())
-            .map_err(failed)?;
+            .map_err(|reason| unresolved(reason, name))?;
         let (mut chosen, mut is_named) = (None, false);
         // An alias here may lead to a cluster once more; it leads no further.
         while let Target::Cluster(target) = found.target {

@@ -1,10 +1,11 @@
 //! A triggered transmission queue keeps no backlog beside an inactive channel.
 
 use ferrymq_objects::TriggerType;
+use ferrymq_types::Priority;
 
 use super::harness::{C1, World, channel_name, put, queue_name};
 use super::sender::{MCA, open, prepare, settle, settled, take};
-use crate::{ClientRequest, Event, Request};
+use crate::{CHANNEL_TRIGGER_WAIT, ClientRequest, Event, Request};
 
 /// The triggers since the last call.
 fn triggers(w: &mut World) -> usize {
@@ -82,4 +83,26 @@ fn a_depth_trigger_that_is_stored_as_used_starts_its_channel() {
     });
     w.crash();
     assert_eq!(triggers(&mut w), 1);
+}
+
+#[test]
+fn regression_messages_below_the_triggers_depth_or_priority_start_the_channel_after_a_wait() {
+    for by_depth in [true, false] {
+        let mut w = World::new();
+        w.alter_local("XQ", |q| {
+            if by_depth {
+                (q.trigger_type, q.trigger_depth) = (TriggerType::Depth, 9);
+            } else {
+                q.trigger_message_priority = Priority::MAX;
+            }
+        });
+        for expected in [0, 1, 0, 0] {
+            w.put(put("R", "x"));
+            w.pass(CHANNEL_TRIGGER_WAIT / 2);
+            assert_eq!(triggers(&mut w), expected, "{by_depth}");
+        }
+        w.crash();
+        w.pass(CHANNEL_TRIGGER_WAIT);
+        assert_eq!(triggers(&mut w), 1, "{by_depth}, after a restart");
+    }
 }

@@ -31,6 +31,12 @@ const START: Timestamp = Timestamp::from_millis(1_000_000_000);
 pub(super) const C1: ConnectionId = ConnectionId(1);
 pub(super) const C2: ConnectionId = ConnectionId(2);
 
+/// Two queue names with one MQ name.
+pub(super) const SAME_HASH: [&str; 2] = [
+    "orders.notification-email-queue.olgupdlbdvdayfibqkadsmiyjpdegpzomdgdekuentsbkmnrnevipdhtbczsdrlf",
+    "orders.notification-email-queue.guiiyciqzxxvcarfdposjrzmigjkkmukfvxiornjrfvbzcxnwidiuiqcvburxykq",
+];
+
 pub(super) fn queue_name(text: &str) -> QueueName {
     QueueName::new(text).unwrap()
 }
@@ -380,7 +386,7 @@ impl World {
         self.perform(effects);
     }
 
-    fn perform(&mut self, effects: Vec<Effect>) {
+    pub(super) fn perform(&mut self, effects: Vec<Effect>) {
         for effect in effects {
             match effect {
                 Effect::Write(set) => {

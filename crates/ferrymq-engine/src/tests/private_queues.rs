@@ -260,6 +260,15 @@ fn regression_no_other_user_can_take_a_temporary_name_after_a_restart() {
 }
 
 #[test]
+fn regression_the_adapted_form_of_a_temporary_name_is_reserved() {
+    let mut w = world(&[]);
+    let queue = queue_name(&output(&mut w, C1, "TEMP", "shop:*").resolved_queue);
+    w.disconnect(C1);
+    let create = open("TEMP", queue.mq_name(), |it| it.browse = true);
+    assert_eq!(reason(&mut w, C2, create), 2100);
+}
+
+#[test]
 fn a_temporary_name_of_release_0_2_is_reserved_and_takes_late_replies() {
     let mut w = world(&[]);
     output(&mut w, C1, "TEMP", "");

@@ -169,17 +169,17 @@ impl Subscription {
 
 impl Subscription {
     /// What is stored of it.
-    pub(crate) fn row(&self, number: u64) -> SubscriptionRow {
+    pub(crate) fn row(&self, catalog: &Catalog, number: u64) -> SubscriptionRow {
         let stored = |object: &KeptObject| {
             let attributes = object.to_attributes();
             let pairs = attributes.iter();
-            let pairs = pairs.map(|(k, v)| match (k, v.as_str()) {
-                // Every release reads this form.
-                ("DEST", Some(queue)) => (
-                    k.to_owned(),
-                    AttributeValue::text(&QueueName::mq_form(queue)),
-                ),
-                _ => (k.to_owned(), v.clone()),
+            let pairs = pairs.map(|(k, v)| {
+                let destination = v.as_str().filter(|_| k == "DEST");
+                let value = match destination.map(QueueName::new) {
+                    Some(Ok(queue)) => AttributeValue::text(catalog.storable(&queue).stored_name()),
+                    Some(Err(_)) | None => v.clone(),
+                };
+                (k.to_owned(), value)
             });
             pairs
                 .chain(self.jms.iter().flat_map(JmsTerms::stored))

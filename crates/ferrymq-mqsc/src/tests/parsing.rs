@@ -392,7 +392,7 @@ fn what_is_wrong_is_named_with_its_place_and_a_suggestion() {
         (
             "DEF QL('A B')",
             "DEF QL('A B'",
-            "character ' ' at position 2 is not allowed in a name (A-Z a-z 0-9 . / _ %) near 'A B'",
+            "character ' ' at position 2 is not allowed in a name (A-Z a-z 0-9 . / _ %, in a queue name also - :) near 'A B'",
         ),
         (
             "DEF QL(A B)",
@@ -519,7 +519,7 @@ fn what_is_wrong_is_named_with_its_place_and_a_suggestion() {
         (
             "DIS Q('A*C')",
             "DIS Q('A*C'",
-            "character '*' at position 2 is not allowed in a name (A-Z a-z 0-9 . / _ %) near 'A*C'",
+            "character '*' at position 2 is not allowed in a name (A-Z a-z 0-9 . / _ %, in a queue name also - :) near 'A*C'",
         ),
         (
             "DIS Q(*) WHERE(CURDEPTH GT A)",

@@ -13,6 +13,11 @@ const NAME: &str = r"hr\.[a-z_]{1,9}([-:][a-z]{1,9}){1,12}|hr\.[a-z]{46,200}";
 
 const LONG: &str = "orders.notification-email-requests";
 
+const SAME_HASH: [&str; 2] = [
+    "orders.notification-email-queue.olgupdlbdvdayfibqkadsmiyjpdegpzomdgdekuentsbkmnrnevipdhtbczsdrlf",
+    "orders.notification-email-queue.guiiyciqzxxvcarfdposjrzmigjkkmukfvxiornjrfvbzcxnwidiuiqcvburxykq",
+];
+
 fn mq(name: &str) -> String {
     QueueName::mq_form(name).into_owned()
 }
@@ -253,4 +258,24 @@ fn an_import_keeps_the_brokers_names() {
     }
     assert_eq!(bench.max_failures("order-events"), Some(4));
     bench.shows("DISPLAY REDELIVERY('order-events') ALL", "dead-orders");
+}
+
+#[test]
+fn regression_commands_and_policies_do_not_reach_another_name_with_the_same_hash() {
+    let [first, second] = SAME_HASH;
+    assert_eq!(mq(first), mq(second));
+    assert!(!QueueName::are_same(first, second));
+    let mut bench = Bench::new();
+    bench.must(&format!("DEFINE QLOCAL('{first}')"));
+    bench.must(&format!("DEFINE REDELIVERY('{second}') MAXFAIL(3)"));
+    assert_eq!(bench.max_failures(first), None);
+    for (verb, rest) in [
+        ("DEFINE", "REPLACE"),
+        ("ALTER", "MAXDEPTH(1)"),
+        ("DELETE", ""),
+    ] {
+        let command = format!("{verb} QLOCAL('{second}') {rest}");
+        assert!(!bench.run(&command).is_done(), "{command}");
+    }
+    bench.must(&format!("DELETE QLOCAL('{}')", mq(first)));
 }

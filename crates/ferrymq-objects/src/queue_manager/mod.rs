@@ -133,8 +133,12 @@ impl QueueManagerAttributes {
     /// `QMID` as shown: the name, and date and time of the creation.
     #[must_use]
     pub fn id_text(&self) -> String {
-        let (date, time) = (mqsc_date(self.created), mqsc_time(self.created));
-        format!("{}_{date}_{time}", self.name)
+        Self::id_text_at(&self.name, self.created)
+    }
+
+    /// For one name, these texts sort by time.
+    pub(crate) fn id_text_at(name: &QueueManagerName, created: Timestamp) -> String {
+        format!("{name}_{}_{}", mqsc_date(created), mqsc_time(created))
     }
 
     /// What commands can set, with its values.

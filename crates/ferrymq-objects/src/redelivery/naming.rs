@@ -77,7 +77,7 @@ impl Subject<'_> {
     pub(super) fn is_exactly(&self, pattern: &RedeliveryPattern) -> bool {
         self.adapted.as_ref().is_some_and(|name| {
             pattern.as_str() != name.mq_name()
-                && QueueName::mq_form(pattern.as_str()) == name.mq_name()
+                && QueueName::are_same(pattern.as_str(), name.as_str())
         })
     }
 

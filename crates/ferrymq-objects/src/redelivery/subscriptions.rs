@@ -12,6 +12,9 @@ pub(super) const TOPICS: &str = "SYSTEM.TOPIC.";
 pub(super) const DURABLE: &str = "SUB.";
 pub(super) const NON_DURABLE: &str = "TOPIC.";
 
+/// Precedes a label in the name of a poison queue.
+const RESERVED: &str = "SYSTEM.";
+
 fn dotted(topic: &str) -> String {
     topic.trim_start_matches('/').replace('/', ".")
 }
@@ -24,22 +27,47 @@ fn own_label(subscriber: &Subscriber, topic: &str) -> String {
     }
 }
 
+/// A consumer's address cannot have wildcards.
+fn plain_topic(subscriber: &Subscriber) -> String {
+    subscriber.topic.replace(['#', '+', '*', '?'], "_")
+}
+
+fn name_of_label(label: &str) -> QueueName {
+    let name = QueueName::from_address(label);
+    if name.is_poison_queue() {
+        return QueueName::from_address(&label.replace(';', " "));
+    }
+    name
+}
+
 impl QueueManager {
-    /// The name that stands for a subscription in the names of its dead-letter, expiry and poison queues.
+    /// The name that stands for a subscription in the names of its dead-letter and expiry queues.
     #[must_use]
     pub fn subscription_label(&self, subscriber: &Subscriber) -> QueueName {
-        // A consumer's address cannot have wildcards.
-        let topic = subscriber.topic.replace(['#', '+', '*', '?'], "_");
-        let label = if self.attributes.names_dead_letters_by_topic() {
-            topic
+        let topic = plain_topic(subscriber);
+        if self.attributes.names_dead_letters_by_topic() {
+            name_of_label(&topic)
         } else {
-            own_label(subscriber, &topic)
-        };
-        let name = QueueName::from_address(&label);
-        if name.is_poison_queue() {
-            return QueueName::from_address(&label.replace(';', " "));
+            name_of_label(&own_label(subscriber, &topic))
         }
-        name
+    }
+
+    /// The poison queue of a subscription, unless a queue has the same one. No application can create a queue with the same origin,
+    /// and `SUBDLQ` does not apply, so authority checks can recognise the name.
+    #[must_use]
+    pub fn subscription_poison_queue(&self, subscriber: &Subscriber) -> Option<QueueName> {
+        let own = own_label(subscriber, &plain_topic(subscriber));
+        let label = name_of_label(&[RESERVED, &own].concat());
+        self.is_subscription_label(label.as_str())
+            .then(|| label.poison_queue())
+    }
+
+    /// Whether the origin in a poison queue's name stands for a subscription.
+    #[must_use]
+    pub fn is_subscription_label(&self, origin: &str) -> bool {
+        let own = origin.strip_prefix(RESERVED).unwrap_or_default();
+        (own.starts_with(DURABLE) || own.starts_with(NON_DURABLE))
+            && !QueueName::new(origin).is_ok_and(|name| self.queues.contains_key(&name))
     }
 
     /// As [`Self::redelivery_for`], for the managed `queue` of a subscription, which may have ended.

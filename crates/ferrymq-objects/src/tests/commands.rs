@@ -324,7 +324,7 @@ fn a_refusal_has_its_message_and_changes_nothing() {
             define(LocalQueue, "A B", &[]),
             2152,
             "AMQ8424E: Error detected in a name keyword: 'A B': character ' ' at position 2 is not allowed in a name (A-Z a-z \
-             0-9 . / _ %).",
+             0-9 . / _ %, in a queue name also - :).",
         ),
         (
             alter(LocalQueue, "Q", &wrong),

@@ -153,6 +153,13 @@ impl Caller {
                 "this is the adapted form of a longer name; create the queue under that name";
             return Err(failed(ReasonCode::DYNAMIC_Q_NAME_ERROR, Some(&name)).explained(text));
         }
+        if makes_queue
+            && let Ok(name) = QueueName::new(&call.dynamic_name)
+            && (queue_manager.authorities()).is_temporary_name_of_other(&name, &asker.user)
+        {
+            let text = "the name is reserved for another user's temporary queue; choose another";
+            return Err(failed(ReasonCode::OBJECT_ALREADY_EXISTS, Some(&name)).explained(text));
+        }
         // Definitions may lead messages to the name of a new queue.
         if makes_queue
             && let Ok(name) = QueueName::new(&call.dynamic_name)

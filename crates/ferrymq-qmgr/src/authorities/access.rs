@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use ferrymq_authority::{ObjectName, Permission, Role};
+use ferrymq_engine::FALLBACK_QUEUE;
 use ferrymq_objects::{Authority, AuthorityObject, LocalQueue, Queue, QueueManager, redelivery_of};
 use ferrymq_types::QueueName;
 
@@ -92,6 +93,7 @@ pub(crate) fn is_dead_letter_queue(objects: &QueueManager, name: &str) -> bool {
     };
     is_marked
         || queue.is_poison_queue()
+        || name == FALLBACK_QUEUE
         || shared.any(|named| matches!(named, Some(Some(named)) if *named == queue))
         || objects
             .queues

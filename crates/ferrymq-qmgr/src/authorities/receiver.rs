@@ -92,20 +92,54 @@ impl ReceiverAuthority {
             return Ok(request);
         }
         match request {
-            Request::Put(put) => match self.check(handle, &put) {
-                Ok(()) => Ok(Request::Put(put)),
+            Request::Put(mut put) => match self.check(handle, &put, None) {
+                Ok(()) => {
+                    self.check_origin(handle, &mut put);
+                    Ok(Request::Put(put))
+                }
                 Err(refusal) => Err(self.channel.report(handle, Attempt::Open, &refusal)),
             },
             Request::PutReceived { begin, mut puts } => {
-                let refused = puts.iter().position(|put| self.check(handle, put).is_err());
+                let refused = puts
+                    .iter()
+                    .position(|put| self.check(handle, put, None).is_err());
                 puts.truncate(refused.unwrap_or(puts.len()));
+                for put in &mut puts {
+                    self.check_origin(handle, put);
+                }
                 Ok(Request::PutReceived { begin, puts })
             }
             other => Ok(other),
         }
     }
 
-    fn check(&self, handle: &QueueManagerHandle, put: &Put) -> Result<(), Refusal> {
+    /// A retry puts with the queue manager's authority, so the channel must be allowed to put to the origin that a record names.
+    /// Otherwise the dead letter arrives, but only an operator can choose its target.
+    fn check_origin(&self, handle: &QueueManagerHandle, put: &mut Put) {
+        let record = put.descriptor.failure.as_ref();
+        let Some(death) = record.and_then(|record| record.current.as_ref()) else {
+            return;
+        };
+        let origin = ObjectName {
+            queue: death.queue.clone(),
+            queue_manager: Some(death.queue_manager.clone()),
+        };
+        // `check` passes whatever the channel itself dead-letters.
+        let is_unchecked = self.is_partner && !put.header.is_empty();
+        if is_unchecked || self.check(handle, put, Some(origin)).is_err() {
+            put.descriptor
+                .failure
+                .get_or_insert_default()
+                .forbid_return();
+        }
+    }
+
+    fn check(
+        &self,
+        handle: &QueueManagerHandle,
+        put: &Put,
+        origin: Option<ObjectName>,
+    ) -> Result<(), Refusal> {
         // What the channel dead-letters is the queue manager's to put, whoever may not put it where it was going.
         let Object::Named(name) = &put.object else {
             return Ok(());
@@ -117,7 +151,9 @@ impl ReceiverAuthority {
         if self.is_returning_report(&objects, name, put) {
             return Ok(());
         }
-        let further: Vec<_> = further_queues(&put.descriptor, &put.body).collect();
+        let further: Vec<_> = further_queues(&put.descriptor, &put.body)
+            .chain(origin)
+            .collect();
         let mut further: Vec<_> = further
             .iter()
             .map(|name| (&name.queue, name.queue_manager.as_ref()))

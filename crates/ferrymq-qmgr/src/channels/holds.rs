@@ -3,6 +3,7 @@
 //! MQSC and the metrics call [`diagnose`]. The command line, REST and the console read its result through MQSC.
 
 mod explanation;
+mod stop;
 #[cfg(test)]
 mod tests;
 
@@ -18,12 +19,8 @@ use tokio::time::Instant;
 use super::{ChannelInitiator, Instance};
 use crate::engine_thread::handle::{Connection, unexpected};
 use explanation::Sender;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum StoppedBy {
-    Operator,
-    Retries,
-}
+pub(super) use stop::Stop;
+use stop::{Fault, StoppedBy};
 
 /// The part of a channel's past that keeps a hold visible during the next attempt.
 #[derive(Debug, Clone)]
@@ -36,6 +33,8 @@ pub(super) struct History {
     blocker: Option<ChannelFault>,
     /// The refusal of a batch that led to the present retry, and the number of batches confirmed until then.
     refusal: Option<(ChannelFault, u64)>,
+    /// The fault with which it stopped in an earlier run, until it is started.
+    restored: Option<Fault>,
 }
 
 impl History {
@@ -46,10 +45,18 @@ impl History {
             stopped_by: None,
             blocker: None,
             refusal: None,
+            restored: None,
+        }
+    }
+
+    pub(super) fn restore(&mut self, stop: Stop) {
+        if self.outcome == ChannelState::Stopped {
+            (self.stopped_by, self.restored) = (stop.by, stop.fault);
         }
     }
 
     pub(super) fn enter(&mut self, state: ChannelState) {
+        self.restored = None;
         self.changed = Instant::now();
         self.outcome = match state {
             ChannelState::Inactive
@@ -80,6 +87,24 @@ impl History {
     fn standing_refusal(&self, batches: u64) -> Option<&ChannelFault> {
         let (fault, before) = self.refusal.as_ref()?;
         (self.outcome == ChannelState::Running && batches == *before).then_some(fault)
+    }
+}
+
+impl Instance {
+    fn last_fault(&self) -> Option<Fault> {
+        let fault = self.fault.as_ref().or(self.history.blocker.as_ref());
+        fault
+            .map(Fault::of)
+            .or_else(|| self.history.restored.clone())
+    }
+
+    /// Of a stopped sender: the cause, unless an operator's command is all that holds it.
+    pub(super) fn stop(&self) -> Option<Stop> {
+        let (by, fault) = (self.history.stopped_by, self.last_fault());
+        let needs_repair = fault
+            .as_ref()
+            .is_some_and(|it| it.is_mismatch || it.queued().is_some());
+        (needs_repair || by == Some(StoppedBy::Retries)).then_some(Stop { by, fault })
     }
 }
 
@@ -116,7 +141,7 @@ pub(crate) async fn diagnose(
             .history
             .standing_refusal(instance.mca.counters.batches);
         let refusal = refusal.filter(|_| in_doubt.contains(name));
-        let fault = refusal.or(fault);
+        let fault = refusal.map(Fault::of).or(fault);
         let idle = instance.history.changed.elapsed();
         let sender = Sender {
             qmgr: channels.queue_manager(),
@@ -124,9 +149,9 @@ pub(crate) async fn diagnose(
             queue: local,
             state: refusal.map_or(instance.history.outcome, |_| ChannelState::Retrying),
             stopped_by: instance.history.stopped_by,
-            error: fault.map(|fault| &fault.event),
-            reason: fault.and_then(|fault| fault.reason),
-            blocker: fault.and_then(|fault| fault.queued).map(|(_, id)| id),
+            error: fault.as_ref(),
+            reason: fault.as_ref().and_then(Fault::reason),
+            blocker: fault.as_ref().and_then(Fault::queued).map(|(_, id)| id),
             aside,
             is_in_doubt: in_doubt.contains(name),
             unattended_for: is_unattended(statistics).then(|| {
@@ -174,12 +199,11 @@ fn is_unattended(queue: &QueueStatistics) -> bool {
 async fn current_fault<'a>(
     connection: &Connection,
     objects: &'a QueueManager,
-    instance: &'a Instance,
+    instance: &Instance,
     queue: &QueueName,
-) -> Result<(Option<&'a ChannelFault>, Option<&'a QueueName>), Failure> {
-    let blocker = instance.history.blocker.as_ref();
-    let fault = instance.fault.as_ref().or(blocker);
-    let Some((sequence, _)) = fault.and_then(|fault| fault.queued) else {
+) -> Result<(Option<Fault>, Option<&'a QueueName>), Failure> {
+    let fault = instance.last_fault();
+    let Some((sequence, _)) = fault.as_ref().and_then(Fault::queued) else {
         return Ok((fault, None));
     };
     let find = Request::Client(ClientRequest::MessageLength(queue.clone(), sequence));

@@ -4,6 +4,7 @@ mod commands;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::Duration;
 
 use ferrymq_channel::{
     ChannelState, Close, CloseReason, Initiator, InitiatorEffect, ReceiverInput, RequesterMca,
@@ -19,6 +20,7 @@ use tracing::error;
 
 use crate::channels::fast_counts::FastCounts;
 use crate::channels::requester_task::{RequesterJob, RequesterTask};
+use crate::channels::saved_state::SavedState;
 use crate::channels::sender_task::SenderTask;
 use crate::channels::totals::Totals;
 use crate::channels::{Call, ConnectionStatus, Dialer, Instance, Shown, Status};
@@ -92,7 +94,7 @@ pub(crate) struct ChannelInitiator {
     dialer: Dialer,
     tasks: TaskTracker,
     state: Mutex<State>,
-    fast_counts: FastCounts,
+    saved: SavedState,
     /// For its tasks.
     this: Weak<Self>,
     /// Held until a start or stop is stored, so that they are stored in the order in which they took effect.
@@ -126,7 +128,9 @@ impl ChannelInitiator {
         tasks: TaskTracker,
     ) -> Result<Arc<Self>, Failure> {
         let connection = handle.connect();
+        let saved = Box::pin(SavedState::load(handle.connect())).await;
         let (rows, mut effects) = (connection.ask(Request::ChannelRows).await?, Vec::new());
+        dialer.partners.recover(&rows);
         let decisions =
             Initiator::recover(handle.objects(), rows, &mut effects).ok_or_else(unexpected)?;
         for channel in decisions.stopped() {
@@ -147,7 +151,7 @@ impl ChannelInitiator {
             dialer,
             tasks,
             state: Mutex::new(state),
-            fast_counts: FastCounts::default(),
+            saved,
             this: this.clone(),
             starting_or_stopping: tokio::sync::Mutex::default(),
         });
@@ -155,10 +159,16 @@ impl ChannelInitiator {
         Ok(this)
     }
 
-    /// Follows triggers until the engine has stopped.
+    /// Follows triggers, and keeps the saved state current, until the engine has stopped.
     pub(crate) async fn follow(self: Arc<Self>, mut triggers: mpsc::UnboundedReceiver<Triggered>) {
-        while let Some(Triggered { queue, channel }) = triggers.recv().await {
-            self.decide(|it, effects| it.triggered(&queue, channel, effects));
+        let following = async {
+            while let Some(Triggered { queue, channel }) = triggers.recv().await {
+                self.decide(|it, effects| it.triggered(&queue, channel, effects));
+            }
+        };
+        tokio::select! {
+            () = following => {}
+            () = self.saved.keep_current() => {}
         }
     }
 
@@ -192,6 +202,10 @@ impl ChannelInitiator {
                 InitiatorEffect::Remove => {
                     // A requester ends without its inputs, and a sender without its calls once it is at rest.
                     state.requesters.remove(&channel);
+                    if !self.handle.objects().has_channel(&channel) {
+                        self.dialer.partners.release(&channel);
+                    }
+                    self.saved.note_change();
                     state.ending.retain(|(_, task)| !task.is_finished());
                     let sender = state.senders.remove(&channel);
                     state.ending.extend(sender.map(|it| (it.inputs, it.task)));
@@ -232,6 +246,17 @@ impl ChannelInitiator {
     /// A sender or requester is in a new state.
     pub(super) fn state_changed(&self, channel: &ChannelName, state: ChannelState) {
         self.decide(|it, effects| it.state_changed(channel, state, effects));
+        self.saved.note_change();
+    }
+
+    /// A sender has begun to carry fast messages, or has none left from an earlier run.
+    pub(super) fn fast_use_changed(&self) {
+        self.saved.note_change();
+    }
+
+    /// The last step of a clean stop. It waits for the engine at most for `limit`.
+    pub(crate) async fn save_state(&self, limit: Duration) {
+        self.saved.close(limit).await;
     }
 
     fn report_unusable(&self, channel: &ChannelName, why: &dyn std::fmt::Display) {
@@ -266,6 +291,7 @@ impl ChannelInitiator {
         let machine = Arc::new(Shown::new(machine, state, ConnectionStatus::default()));
         let status = Arc::clone(&machine);
         let (inputs, receiver) = mpsc::unbounded_channel();
+        self.saved.adopt(&machine);
         let (calls, called) = mpsc::channel(1);
         let task = SenderTask {
             machine,
@@ -331,6 +357,9 @@ impl ChannelInitiator {
         if state.decisions.stopped().contains(&channel) {
             let (mode, status) = (StopMode::Force, StopStatus::Stopped);
             drop(inputs.send(ReceiverInput::StopRequested { mode, status }));
+        } else if self.saved.is_closed() {
+            let (mode, status) = (StopMode::Force, StopStatus::Inactive);
+            drop(inputs.send(ReceiverInput::StopRequested { mode, status }));
         }
         let number = state.next_receiver;
         state.next_receiver = number.saturating_add(1);
@@ -384,6 +413,9 @@ impl ChannelInitiator {
         for instance in senders.chain(receivers) {
             totals.add(instance.mca);
         }
+        for (channel, total) in &mut totals.0 {
+            total.fast_unconfirmed = self.saved.fast_perhaps_lost(channel);
+        }
         totals
     }
 
@@ -428,7 +460,7 @@ impl ChannelInitiator {
     }
 
     pub(super) const fn fast_counts(&self) -> &FastCounts {
-        &self.fast_counts
+        self.saved.receivers()
     }
 
     /// How it connects.

@@ -1,6 +1,7 @@
 //! Message channels: tasks that run the machines of `ferrymq-channel`, and the channel initiator that starts them.
 
 mod compression;
+mod directory;
 mod events;
 mod failure_history;
 mod fast_counts;
@@ -10,8 +11,11 @@ mod late_settlements;
 mod locator;
 mod partner_name;
 mod ping;
+mod queue_names;
 mod receiver_task;
 mod requester_task;
+mod return_names;
+mod saved_state;
 mod sender_epochs;
 mod sender_task;
 mod totals;
@@ -38,6 +42,7 @@ pub(crate) use holds::diagnose;
 pub(crate) use initiator::{ChannelCommandError, ChannelInitiator, Partner};
 pub(crate) use ping::{PING_BYTES_MAX, receiver_numbers};
 pub(crate) use receiver_task::{Bound, converse};
+pub(crate) use saved_state::SYNC_QUEUE;
 pub(crate) use sender_epochs::{EPOCH_KEY, SenderEpochs};
 pub(crate) use sender_task::{Call, Dialer, Link};
 pub(crate) use totals::{Total, Totals};

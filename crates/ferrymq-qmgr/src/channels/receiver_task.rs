@@ -20,6 +20,8 @@ use tonic::{Status, Streaming};
 use tracing::error;
 
 use crate::authorities::ReceiverAuthority;
+use crate::channels::partner_name::CurrentDirectory;
+use crate::channels::return_names::Translator;
 use crate::channels::wire::{self, Assembler};
 use crate::channels::{
     ChannelInitiator, ConnectionStatus, Shown, Status as _, events, report, wire_details,
@@ -76,15 +78,17 @@ pub(crate) async fn converse(initiator: &Arc<ChannelInitiator>, bound: Bound) {
     let registration = initiator.register(channel.clone(), inputs, machine.clone());
     let connection = handle.connect();
     connection.run_as(bound.authority.user());
-    let tls = initiator.dialer().connections.tls();
-    let is_partner = tls.is_some_and(|tls| tls.current().is_partner_channel(channel.as_str()));
+    let is_partner = initiator.dialer().is_partner_channel(&channel);
     let (sender, id) = (&bound.bind.queue_manager, bound.bind.queue_manager_id);
     let is_member = initiator.dialer().check_partner_name(&channel, sender, id);
+    let translator = Translator::new(channel.clone(), sender.clone(), id);
     let sender = is_member.then(|| sender.clone());
     let conversation = Conversation {
         machine,
         connection,
         authority: bound.authority.of_partner(is_partner).reporting_to(sender),
+        directory: CurrentDirectory::new(initiator.dialer().clone()),
+        translator,
         frames: bound.frames,
         assembler,
         responses: bound.responses,
@@ -104,6 +108,8 @@ struct Conversation {
     machine: Arc<Shown<ReceiverMca>>,
     connection: Connection,
     authority: ReceiverAuthority,
+    directory: CurrentDirectory,
+    translator: Translator,
     frames: Streaming<pb::RunRequest>,
     assembler: Assembler,
     responses: mpsc::Sender<Result<pb::RunResponse, Status>>,
@@ -278,10 +284,15 @@ impl Running {
         now: Timestamp,
     ) -> Result<Option<SenderFrame>, String> {
         match received {
-            Some(Ok(frame)) => {
+            Some(Ok(mut frame)) => {
                 let counter = &self.conversation.machine.frames_received;
                 counter.fetch_add(1, Ordering::Relaxed);
-                let frame = self.conversation.assembler.receive(frame, now).await;
+                self.conversation.translator.read_names(&mut frame);
+                let mut frame = self.conversation.assembler.receive(frame, now).await;
+                if let Ok(Some(frame)) = &mut frame {
+                    let directory = &mut self.conversation.directory;
+                    self.conversation.translator.receive(frame, directory);
+                }
                 frame.map_err(|error| {
                     let text = error.to_string();
                     error!(id = "AMQ9207E", "a partner sent a malformed frame: {text}");

@@ -13,7 +13,7 @@ use ferrymq_channel::{
 use ferrymq_objects::ChannelBase;
 use ferrymq_tls::ServerRule;
 use ferrymq_transport::{ConnectError, Target};
-use ferrymq_types::Timestamp;
+use ferrymq_types::{ChannelName, Timestamp};
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
@@ -26,10 +26,12 @@ use tracing::{error, warn};
 use crate::channel_tls;
 use crate::channels::late_settlements::{LateSettlements, Requests};
 use crate::channels::locator::{Destination, Locator};
+use crate::channels::partner_name::{CurrentDirectory, Partners};
+use crate::channels::return_names;
 use crate::channels::unsent::Unsent;
 use crate::channels::{
-    ChannelInitiator, ConnectionStatus, EPOCH_KEY, Packing, Shown, Status as _, events, health,
-    report, wire, wire_details,
+    ChannelInitiator, ConnectionStatus, EPOCH_KEY, Packing, Shown, Status as _, events,
+    failure_history, health, report, wire, wire_details,
 };
 use crate::connections::Connections;
 use crate::engine_thread::handle::{Asked, Connection, QueueManagerHandle, stopping};
@@ -51,6 +53,7 @@ pub(crate) struct Dialer {
     pub(crate) connections: Arc<Connections>,
     /// The queue manager whose channels it connects.
     pub(crate) handle: QueueManagerHandle,
+    pub(crate) partners: Arc<Partners>,
 }
 
 /// A conversation's stream.
@@ -164,6 +167,12 @@ impl Dialer {
         })
     }
 
+    /// Whether a partner's CA is trusted for the channel. Such a partner may claim any name and id.
+    pub(super) fn is_partner_channel(&self, channel: &ChannelName) -> bool {
+        let tls = self.connections.tls();
+        tls.is_some_and(|tls| tls.current().is_partner_channel(channel.as_str()))
+    }
+
     /// SSLCIPH asks for TLS; SSLPEER says who the server must be.
     fn client_tls(
         &self,
@@ -237,6 +246,8 @@ struct Running {
     settlements: LateSettlements,
     dialing: Option<BoxFuture<'static, Result<Link, DialError>>>,
     link: Option<Link>,
+    /// The receiver of the latest bind is outside this cluster.
+    is_outside: bool,
     /// Of the latest connection that was made here.
     locator: Option<Locator>,
     /// Ends when a replicated partner has failed over.
@@ -246,6 +257,7 @@ struct Running {
     /// What the connection has no room for. Until it has, answers of the queue manager wait, so that no more is taken from the
     /// transmission queue; the partner, who is slow or dead, is the machine's to judge.
     unsent: Unsent,
+    directory: CurrentDirectory,
     /// The connection takes nothing any more: what the partner said last comes until then.
     ends: Option<Instant>,
     /// Fast messages that were lost with a connection, and that the machine does not know of yet.
@@ -262,6 +274,7 @@ impl SenderTask {
     /// Runs until it is released and at rest.
     pub(crate) async fn run(self) {
         let mut running = Running {
+            directory: CurrentDirectory::new(self.dialer.clone()),
             task: self,
             timers: BTreeMap::new(),
             answers: FuturesUnordered::new(),
@@ -269,6 +282,7 @@ impl SenderTask {
             settlements: LateSettlements::default(),
             dialing: None,
             link: None,
+            is_outside: true,
             locator: None,
             takeover: None,
             retries_at_once: false,
@@ -287,7 +301,15 @@ impl SenderTask {
                 let at = machine.last_activity(now);
                 machine.with(|m| m.note_activity(at));
             }
-            machine.with(|m| m.handle(now, input, &mut effects));
+            let (fast_use_changed, perhaps_lost) = machine.with(|m| {
+                let (carried, before) = (m.carries_fast(), m.fast_perhaps_lost());
+                m.handle(now, input, &mut effects);
+                (m.carries_fast() != carried, m.fast_perhaps_lost() - before)
+            });
+            if fast_use_changed && let Some(initiator) = running.task.initiator.upgrade() {
+                initiator.fast_use_changed();
+            }
+            running.warn_of_unconfirmed(perhaps_lost, "the partner restarted without its count");
             for effect in effects {
                 if !may_precede_settlement(&effect) {
                     let requests = running.settlements.take();
@@ -296,7 +318,8 @@ impl SenderTask {
                 running.perform(effect, now).await;
             }
         }
-        running.warn_of_unconfirmed();
+        let unconfirmed = running.task.machine.with(|m| m.unconfirmed_fast());
+        running.warn_of_unconfirmed(unconfirmed, "the partner has not confirmed them");
     }
 }
 
@@ -377,7 +400,9 @@ impl Running {
                         packing.begin(accepted.message_compression, length_max);
                         let channel = self.task.machine.get().mca.channel;
                         let (name, id) = (&accepted.queue_manager, accepted.queue_manager_id);
-                        self.task.dialer.check_partner_name(&channel, name, id);
+                        let dialer = &self.task.dialer;
+                        self.is_outside = !dialer.check_partner_name(&channel, name, id)
+                            || dialer.is_partner_channel(&channel);
                     }
                     return Some(match frame {
                         Ok((frame, details)) => {
@@ -400,15 +425,11 @@ impl Running {
         }
     }
 
-    /// No later bind will compare the counts of fast messages.
-    fn warn_of_unconfirmed(&self) {
-        let (count, channel) = self
-            .task
-            .machine
-            .with(|m| (m.unconfirmed_fast(), m.config().channel.base.name.clone()));
+    fn warn_of_unconfirmed(&self, count: u64, cause: &str) {
         if count > 0 {
+            let channel = self.task.machine.get().mca.channel;
             let qmgr = self.task.connection.queue_manager().name();
-            warn!(id = "FMQ9805W", qmgr = %qmgr, channel = %channel, count, "fast non-persistent messages may be lost: the partner never confirmed them");
+            warn!(id = "FMQ9805W", qmgr = %qmgr, channel = %channel, count, "fast non-persistent messages may be lost: {cause}");
         }
     }
 
@@ -483,6 +504,9 @@ impl Running {
                 if let (SenderFrame::Bind(bind), Some(locator)) = (&mut frame, &self.locator) {
                     bind.partner = bind.partner.take().or_else(|| locator.partner());
                 }
+                if self.is_outside {
+                    failure_history::withhold(&mut frame);
+                }
                 ferrymq_store::crash_point("channel.before_send");
                 if self.link.is_some() {
                     if let SenderFrame::Bind(bind) = frame {
@@ -490,7 +514,8 @@ impl Running {
                         self.unsent.push_bind(bind, count);
                     } else {
                         let packing = self.task.machine.packing();
-                        self.unsent.push(frame, now, packing).await;
+                        let names = return_names::to_wire(&frame, &mut self.directory);
+                        self.unsent.push(frame, names, now, packing).await;
                     }
                     self.hand_on();
                 }

@@ -13,6 +13,8 @@ pub(crate) struct Total {
     /// Where it is.
     pub(crate) connection_name: String,
     pub(crate) counters: Counters,
+    /// Fast messages of which the partner could not say whether they arrived.
+    pub(crate) fast_unconfirmed: u64,
 }
 
 /// Of all channels that did something.

@@ -8,7 +8,7 @@ use ferrymq_types::Timestamp;
 use tokio::sync::mpsc;
 
 use crate::channels::compression::apart;
-use crate::channels::{Packing, sender_to_wire, wire};
+use crate::channels::{Packing, return_names, sender_to_wire, wire};
 use crate::schema::channel::v1 as pb;
 
 /// Frames that wait for room, in order.
@@ -26,6 +26,7 @@ impl Unsent {
     pub(super) async fn push(
         &mut self,
         frame: SenderFrame,
+        names: Vec<pb::ReturnName>,
         now: Timestamp,
         packing: &Arc<Packing>,
     ) {
@@ -37,6 +38,9 @@ impl Unsent {
         } else {
             sender_to_wire(frame, now, packing)
         };
+        if let Some(field) = frames.first_mut().and_then(return_names::field_of) {
+            *field = names;
+        }
         let last = frames.pop();
         // Who reads nothing may ask on and on: one answer that waits is enough.
         if is_heartbeat && self.frames.iter().any(|(f, _)| Some(f) == last.as_ref()) {
@@ -103,7 +107,9 @@ mod tests {
             SenderFrame::Heartbeat { answer: false },
             fast(1),
         ] {
-            unsent.push(frame, Timestamp::ZERO, &Arc::default()).await;
+            unsent
+                .push(frame, Vec::new(), Timestamp::ZERO, &Arc::default())
+                .await;
         }
         assert_eq!(unsent.hand_on(&to), 2);
         assert_eq!(unsent.hand_on(&to), 0, "the partner reads nothing");
@@ -118,7 +124,9 @@ mod tests {
         let mut unsent = Unsent::default();
         for answer in [true, false, true, true, false] {
             let frame = SenderFrame::Heartbeat { answer };
-            unsent.push(frame, Timestamp::ZERO, &Arc::default()).await;
+            unsent
+                .push(frame, Vec::new(), Timestamp::ZERO, &Arc::default())
+                .await;
         }
         assert_eq!(unsent.frames.len(), 2, "an answer and a question");
     }

@@ -12,13 +12,14 @@ use ferrymq_channel::{
 use ferrymq_objects::MessageCompression;
 use ferrymq_proto::{convert, v1};
 use ferrymq_types::{
-    ChannelName, Message, MessageDescriptor, QueueManagerId, QueueManagerName, QueueName,
-    ReasonCode, Timestamp, UnitOfWorkId,
+    ChannelName, Message, MessageDescriptor, QueueManagerId, QueueManagerName, ReasonCode,
+    Timestamp, UnitOfWorkId,
 };
 use futures::StreamExt as _;
 
 use crate::channels::compression::{Packing, UnfoldError, apart};
 use crate::channels::failure_history;
+use crate::channels::queue_names::{destination, full_name, mq_name, with_reply_to};
 use crate::schema::channel::v1 as pb;
 use crate::text::with_causes;
 
@@ -116,18 +117,11 @@ pub(super) fn bind_to_wire(b: Bind, count: Option<FastCount>) -> pb::RunRequest 
         fast_count: count.map(|count| pb::FastCount {
             id: count.id,
             received: count.received,
+            binds: count.binds,
         }),
     };
     pb::RunRequest {
         frame: Some(pb::run_request::Frame::Bind(bind)),
-    }
-}
-
-/// Partners of every release understand this form of a queue name.
-fn mq_name(name: String) -> String {
-    match QueueName::mq_form(&name) {
-        std::borrow::Cow::Owned(adapted) => adapted,
-        std::borrow::Cow::Borrowed(_) => name,
     }
 }
 
@@ -145,6 +139,8 @@ pub(crate) fn sender_to_wire(
             let cut = cut(&m.message, now, packing);
             let mut frames = whole(Frame::Message(pb::BatchMessage {
                 number: m.number,
+                full_queue: full_name(&m.remote_queue),
+                full_reply_to_queue: full_name(&m.message.descriptor.reply_to_queue),
                 remote_queue: mq_name(m.remote_queue),
                 remote_queue_manager: m.remote_queue_manager,
                 message: Some(cut.message),
@@ -154,6 +150,8 @@ pub(crate) fn sender_to_wire(
                 put_queue_manager: put_queue_manager(&m.message.descriptor),
                 compression: cut.compression,
                 unfolded: cut.unfolded,
+                return_names: Vec::new(),
+                failure: failure_history::to_field(&m.message.descriptor),
             }));
             frames.extend(cut.chunks);
             frames
@@ -161,6 +159,8 @@ pub(crate) fn sender_to_wire(
         SenderFrame::Fast(m) => {
             let cut = cut(&m.message, now, packing);
             let mut frames = whole(Frame::Fast(pb::FastMessage {
+                full_queue: full_name(&m.remote_queue),
+                full_reply_to_queue: full_name(&m.message.descriptor.reply_to_queue),
                 remote_queue: mq_name(m.remote_queue),
                 remote_queue_manager: m.remote_queue_manager,
                 message: Some(cut.message),
@@ -169,6 +169,8 @@ pub(crate) fn sender_to_wire(
                 put_queue_manager: put_queue_manager(&m.message.descriptor),
                 compression: cut.compression,
                 unfolded: cut.unfolded,
+                return_names: Vec::new(),
+                failure: failure_history::to_field(&m.message.descriptor),
             }));
             frames.extend(cut.chunks);
             frames
@@ -305,7 +307,9 @@ impl Assembler {
             return Err(FrameError::Chunks);
         }
         if let Frame::Bind(bind) = &frame {
-            self.fast_count = bind.fast_count.map(|it| FastCount::new(it.id, it.received));
+            self.fast_count = bind
+                .fast_count
+                .map(|it| FastCount::new(it.id, it.received, it.binds));
         }
         let (message, following) = match &frame {
             Frame::Message(m) => (&m.message, m.following),
@@ -391,11 +395,13 @@ fn put_queue_manager(descriptor: &MessageDescriptor) -> String {
 fn message(
     message: Option<v1::Message>,
     (hops, put_queue_manager): (u32, &str),
+    failure: &[u8],
     now: Timestamp,
 ) -> Result<Message, FrameError> {
     let message = message.ok_or(FrameError::Field("message"))?;
     let mut descriptor = message.descriptor.unwrap_or_default();
-    let failure = failure_history::detach(&mut descriptor, hops);
+    let failure = failure_history::detach(&mut descriptor, hops)
+        .or_else(|| failure_history::from_field(failure));
     let mut descriptor =
         convert::channel_descriptor(descriptor, now).map_err(FrameError::Descriptor)?;
     descriptor.channel_hops = hops;
@@ -449,14 +455,20 @@ fn whole(frame: pb::run_request::Frame, now: Timestamp) -> Result<SenderFrame, F
         Frame::Message(m) => SenderFrame::Message(Box::new(BatchMessage {
             batch: unit_of_work(&m.batch)?,
             number: m.number,
-            remote_queue: m.remote_queue,
+            remote_queue: destination(m.remote_queue, m.full_queue),
             remote_queue_manager: m.remote_queue_manager,
-            message: message(m.message, (m.hops, &m.put_queue_manager), now)?,
+            message: with_reply_to(
+                message(m.message, (m.hops, &m.put_queue_manager), &m.failure, now)?,
+                &m.full_reply_to_queue,
+            ),
         })),
         Frame::Fast(m) => SenderFrame::Fast(Box::new(FastMessage {
-            remote_queue: m.remote_queue,
+            remote_queue: destination(m.remote_queue, m.full_queue),
             remote_queue_manager: m.remote_queue_manager,
-            message: message(m.message, (m.hops, &m.put_queue_manager), now)?,
+            message: with_reply_to(
+                message(m.message, (m.hops, &m.put_queue_manager), &m.failure, now)?,
+                &m.full_reply_to_queue,
+            ),
         })),
         Frame::BatchEnd(e) => SenderFrame::BatchEnd(BatchEnd {
             batch: unit_of_work(&e.batch)?,
@@ -630,6 +642,19 @@ mod tests {
         }
         let sent = format!("{:?}", sender_to_wire(frame, NOW));
         assert_eq!(sent.matches("order_events.90025F8E59BEBED3").count(), 2);
+    }
+
+    #[tokio::test]
+    async fn regression_a_long_destination_crosses_the_wire_in_full() {
+        let mut frame = batch_message(1);
+        if let SenderFrame::Message(m) = &mut frame {
+            m.remote_queue = "orders.notification-email-requests".into();
+            m.message.descriptor.reply_to_queue = "shop:replies".into();
+        }
+        let wire = sender_to_wire(frame.clone(), NOW).remove(0);
+        let mut assembler = Assembler::default();
+        assembler.packing.begin(MessageCompression::None, 1024);
+        assert_eq!(assembler.receive(wire, NOW).await.unwrap(), Some(frame));
     }
 
     #[tokio::test]

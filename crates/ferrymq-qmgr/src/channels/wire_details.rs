@@ -8,6 +8,7 @@ use crate::schema::channel::v1 as pb;
 pub(super) fn to_wire(details: ReceiverDetails) -> pb::ReceiverDetails {
     pb::ReceiverDetails {
         fast_received: details.fast_received,
+        is_fast_count_complete: details.is_fast_count_complete,
         last_committed: details.last_committed,
         refusal: details.refusal.map(|refusal| {
             let cause = match refusal.cause {
@@ -27,6 +28,7 @@ pub(super) fn to_wire(details: ReceiverDetails) -> pb::ReceiverDetails {
 pub(super) fn from_wire(wire: pb::ReceiverDetails) -> ReceiverDetails {
     let mut details = ReceiverDetails::default();
     details.fast_received = wire.fast_received;
+    details.is_fast_count_complete = wire.is_fast_count_complete;
     details.last_committed = wire.last_committed;
     details.refusal = wire.refusal.map(|refusal| {
         let cause = match refusal.cause() {
@@ -47,6 +49,7 @@ mod tests {
     fn details_cross_the_wire_and_an_unknown_cause_blames_no_message() {
         let with = |cause| pb::ReceiverDetails {
             fast_received: Some(0),
+            is_fast_count_complete: true,
             last_committed: Some(7),
             refusal: Some(pb::BatchRefusal {
                 cause,

@@ -25,9 +25,15 @@ const FILE: &str = "non-persistent.saved";
 /// Reads a message that is not in memory.
 type ReadSpilled<'a> = dyn Fn(ObjectId, Sequence) -> Result<Option<Message>, StoreError> + 'a;
 
-/// Saves the messages of an engine that has stopped.
-pub(crate) fn save(directory: &Path, engine: &Engine, spill: &Spill, read: &ReadSpilled<'_>) {
-    if let Err(error) = write(directory, engine, spill, read) {
+/// Saves the messages of an engine that has stopped, and whose store ends at `position`.
+pub(crate) fn save(
+    directory: &Path,
+    engine: &Engine,
+    position: Position,
+    spill: &Spill,
+    read: &ReadSpilled<'_>,
+) {
+    if let Err(error) = write(directory, engine, position, spill, read) {
         report_loss(directory, &error);
     }
 }
@@ -56,6 +62,7 @@ impl Source {
 fn write(
     directory: &Path,
     engine: &Engine,
+    position: Position,
     spill: &Spill,
     read: &ReadSpilled<'_>,
 ) -> Result<(), StoreError> {
@@ -96,7 +103,7 @@ fn write(
                 row,
                 body,
             };
-            file.write_all(&format.encode(&record, engine.position()))?;
+            file.write_all(&format.encode(&record, position))?;
         }
         Ok(())
     })

@@ -14,7 +14,7 @@ const PUT_OVERHEAD_BYTES: u64 = 512;
 pub(crate) fn put_bytes(request: &Request) -> u64 {
     let bytes = |put: &Put| {
         let length = put.header.len() + put.body.len() + put.descriptor.properties.length();
-        length as u64 + PUT_OVERHEAD_BYTES
+        (length + put.descriptor.failure_length()) as u64 + PUT_OVERHEAD_BYTES
     };
     match request {
         Request::Put(put) => bytes(put),
@@ -22,11 +22,11 @@ pub(crate) fn put_bytes(request: &Request) -> u64 {
         Request::DeadLetters(request) => match &**request {
             DeadLetterRequest::Import { messages, .. } => messages
                 .iter()
-                .map(|message| message.data_length() as u64 + PUT_OVERHEAD_BYTES)
+                .map(|message| message.total_length() as u64 + PUT_OVERHEAD_BYTES)
                 .sum(),
             DeadLetterRequest::ImportScheduled { messages, .. } => messages
                 .iter()
-                .map(|(message, _)| message.data_length() as u64 + PUT_OVERHEAD_BYTES)
+                .map(|(message, _)| message.total_length() as u64 + PUT_OVERHEAD_BYTES)
                 .sum(),
             _ => 0,
         },

@@ -31,6 +31,10 @@ const ARRIVALS: Metric = counter(
     "dlq_arrivals",
     "Dead letters that arrived, by origin queue and reason code",
 );
+const SUBSCRIPTION_ARRIVALS: Metric = counter(
+    "dlq_subscription_arrivals",
+    "Dead letters of subscriptions that arrived, by topic, subscription and reason code",
+);
 
 pub(super) fn add(
     statistics: &DeadLetterStatistics,
@@ -60,6 +64,16 @@ pub(super) fn add(
         }
         let dlq = || ("dlq", name.to_string());
         add(BYTES, vec![dlq()], dead.map_or(0, |dead| dead.bytes));
+        let of_subscriptions = dead.iter().flat_map(|dead| &dead.subscription_arrivals);
+        for ((topic, subscription, reason), count) in of_subscriptions {
+            let more = vec![
+                dlq(),
+                ("topic", topic.clone()),
+                ("subscription", subscription.clone()),
+                ("reason", reason.get().to_string()),
+            ];
+            add(SUBSCRIPTION_ARRIVALS, more, *count);
+        }
         for ((origin, reason), count) in dead.iter().flat_map(|dead| &dead.arrivals) {
             let origin = origin.as_ref().map(ToString::to_string).unwrap_or_default();
             add(

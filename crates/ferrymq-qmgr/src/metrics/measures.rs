@@ -166,6 +166,10 @@ const CHANNEL_FAST_LOST: Metric = counter(
     "channel_fast_lost",
     "Fast non-persistent messages that were lost with a connection",
 );
+const CHANNEL_FAST_UNCONFIRMED: Metric = counter(
+    "channel_fast_unconfirmed",
+    "Fast non-persistent messages that may have been lost in a crash of the partner",
+);
 const CHANNEL_UNDELIVERED: Metric = counter(
     "channel_undelivered",
     "Undeliverable messages, by outcome and reason",
@@ -410,6 +414,7 @@ fn of_channels(
             (CHANNEL_RECEIVED, counters.bytes_received),
             (CHANNEL_RETRIES, counters.retries),
             (CHANNEL_FAST_LOST, counters.fast_lost),
+            (CHANNEL_FAST_UNCONFIRMED, total.fast_unconfirmed),
         ] {
             reading.add(metric, of.clone(), number(value));
         }

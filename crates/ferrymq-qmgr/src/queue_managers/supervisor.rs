@@ -65,6 +65,7 @@ pub(crate) async fn start(
         host: queue_managers.host().clone(),
         connections: queue_managers.host().connections().clone(),
         handle: handle.clone(),
+        partners: Arc::default(),
     };
     let channels = ChannelInitiator::start(
         handle.clone(),

@@ -35,6 +35,9 @@ const TAKEOVER_PAUSE: Duration = Duration::from_secs(1);
 /// How long channels may take to end their batch in a handover. A batch that is cut off is settled at the next bind.
 const CHANNEL_GRACE: Duration = Duration::from_millis(150);
 
+/// How long a handover waits until the counts of fast messages are stored.
+const CHANNEL_SAVE_MAX: Duration = Duration::from_secs(1);
+
 /// Why a replica is to be closed.
 pub(super) enum Exit {
     /// The node stops, the queue manager is deleted, or a recovery is forced.
@@ -85,6 +88,9 @@ impl Duties {
                 );
             }
             local.channels.break_off();
+            if self.engine.is_some() {
+                local.channels.save_state(CHANNEL_SAVE_MAX).await;
+            }
             local.handle.stop();
         }
         if let Some(end) = self.engine.take() {

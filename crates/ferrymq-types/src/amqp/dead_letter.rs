@@ -52,13 +52,13 @@ fn resolve_alias<'a>(name: &str, read: impl Fn(&str) -> Option<Scalar<'a>>) -> O
 pub fn fact<'a>(dead: &'a DeadLetter<'_>, name: &str) -> Option<Scalar<'a>> {
     Some(match name {
         REASON => Scalar::Int(dead.reason().get().cast_signed()),
-        QUEUE => Scalar::String(dead.queue()),
+        QUEUE => Scalar::String(dead.origin()),
         QUEUE_MANAGER => Scalar::String(dead.queue_manager()),
         TOPIC | NATIVE_TOPIC => Scalar::String(&dead.subscriber()?.topic),
         SUBSCRIPTION | NATIVE_SUBSCRIPTION => {
             Scalar::String(&dead.subscriber().filter(|it| !it.name.is_empty())?.name)
         }
-        CAUSE => Scalar::String(dead.cause()?),
+        CAUSE => Scalar::String(dead.cause().filter(|it| !it.is_empty())?),
         ATTEMPTS => Scalar::Int(dead.attempts()?.try_into().unwrap_or(i32::MAX)),
         EXPIRATION | NATIVE_EXPIRATION => Scalar::Long(
             dead.original_expiry()?

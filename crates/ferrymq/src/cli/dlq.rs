@@ -17,13 +17,13 @@ pub(crate) enum DlqCommand {
     /// Count dead letters by queue, origin, reason and cause
     Groups {
         /// Only those on this queue
-        #[arg(value_name = "QUEUE", value_parser = parse::name::<QueueName>)]
+        #[arg(value_name = "QUEUE", value_parser = parse::queue)]
         queue: Option<QueueName>,
     },
     /// List the messages of a queue with their state and the cause of their failure
     Browse {
         /// Source queue
-        #[arg(value_parser = parse::name::<QueueName>)]
+        #[arg(value_parser = parse::queue)]
         queue: QueueName,
         #[command(flatten)]
         filter: MessageFilter,
@@ -34,7 +34,7 @@ pub(crate) enum DlqCommand {
     /// Write messages as ndjson for `dlq import`, without removing them
     Export {
         /// Source queue
-        #[arg(value_parser = parse::name::<QueueName>)]
+        #[arg(value_parser = parse::queue)]
         queue: QueueName,
         #[command(flatten)]
         filter: MessageFilter,
@@ -44,7 +44,7 @@ pub(crate) enum DlqCommand {
         /// A file written by `dlq export`; - is stdin
         file: PathBuf,
         /// Target queue [default: the queue from which each message was exported]
-        #[arg(long, value_name = "QUEUE", value_parser = parse::name::<QueueName>)]
+        #[arg(long, value_name = "QUEUE", value_parser = parse::queue)]
         to: Option<QueueName>,
     },
     /// Show one failed message and its history
@@ -56,7 +56,7 @@ pub(crate) enum DlqCommand {
     /// Return dead letters to their origin queues, or deliver delayed messages now
     Retry {
         /// Source queue [default: all dead-letter and backout queues]
-        #[arg(value_parser = parse::name::<QueueName>)]
+        #[arg(value_parser = parse::queue)]
         queue: Option<QueueName>,
         #[command(flatten)]
         filter: MessageFilter,
@@ -66,10 +66,10 @@ pub(crate) enum DlqCommand {
     /// Move messages to another queue
     Move {
         /// Source queue
-        #[arg(value_parser = parse::name::<QueueName>)]
+        #[arg(value_parser = parse::queue)]
         queue: QueueName,
         /// Target queue
-        #[arg(value_name = "TO", value_parser = parse::name::<QueueName>)]
+        #[arg(value_name = "TO", value_parser = parse::queue)]
         target: QueueName,
         #[command(flatten)]
         filter: MessageFilter,
@@ -142,7 +142,7 @@ pub(crate) enum RuleCommand {
     /// Show which rule matches the messages of a queue, and its next action
     Test {
         /// Source queue
-        #[arg(value_parser = parse::name::<QueueName>)]
+        #[arg(value_parser = parse::queue)]
         queue: QueueName,
         #[command(flatten)]
         filter: Box<MessageFilter>,
@@ -170,7 +170,7 @@ pub(crate) enum PolicyCommand {
     /// Show the effective settings of a queue and the source of each
     Test {
         /// The queue
-        #[arg(value_parser = parse::name::<QueueName>)]
+        #[arg(value_parser = parse::queue)]
         queue: QueueName,
     },
     /// Delete a policy
@@ -216,10 +216,10 @@ pub(crate) enum JobCommand {
 #[derive(Debug, Args)]
 pub(crate) struct JobArgs {
     /// Source queue
-    #[arg(value_parser = parse::name::<QueueName>)]
+    #[arg(value_parser = parse::queue)]
     pub(crate) queue: QueueName,
     /// Target queue [default: each message's origin queue]
-    #[arg(long, value_name = "QUEUE", value_parser = parse::name::<QueueName>)]
+    #[arg(long, value_name = "QUEUE", value_parser = parse::queue)]
     pub(crate) to: Option<QueueName>,
     #[command(flatten)]
     pub(crate) filter: MessageFilter,
@@ -253,7 +253,7 @@ pub(crate) enum PoisonCommand {
     /// Return poison messages to their origin queue
     Retry {
         /// Origin queue
-        #[arg(value_parser = parse::name::<QueueName>)]
+        #[arg(value_parser = parse::queue)]
         queue: QueueName,
         #[command(flatten)]
         filter: MessageFilter,
@@ -269,7 +269,7 @@ pub(crate) enum PoisonCommand {
 #[derive(Debug, Args)]
 pub(crate) struct PoisonLogArgs {
     /// Origin queue; the same as --queue
-    #[arg(value_name = "QUEUE", value_parser = parse::name::<QueueName>, conflicts_with = "queue")]
+    #[arg(value_name = "QUEUE", value_parser = parse::queue, conflicts_with = "queue")]
     pub(crate) origin: Option<QueueName>,
     #[command(flatten)]
     pub(crate) entries: AccountArgs,
@@ -290,7 +290,7 @@ pub(crate) struct EditArgs {
     #[arg(long)]
     pub(crate) dry_run: bool,
     /// Target queue [default: the origin queue]
-    #[arg(long, value_name = "QUEUE", value_parser = parse::name::<QueueName>)]
+    #[arg(long, value_name = "QUEUE", value_parser = parse::queue)]
     pub(crate) to: Option<QueueName>,
     #[command(flatten)]
     pub(crate) undo: Undo,
@@ -300,7 +300,7 @@ pub(crate) struct EditArgs {
 #[derive(Debug, Args)]
 pub(crate) struct HandlerArgs {
     /// Source queue [default: INPUTQ of the table, or the dead-letter queue of the queue manager]
-    #[arg(value_parser = parse::name::<QueueName>)]
+    #[arg(value_parser = parse::queue)]
     pub(crate) queue: Option<QueueName>,
     /// The rules table; - is stdin
     #[arg(short, long, value_name = "FILE")]
@@ -325,17 +325,17 @@ pub(crate) struct AccountArgs {
     #[arg(long, value_name = "TEXT|HASH", value_parser = cause)]
     pub(crate) cause: Option<String>,
     /// Only entries with this source or target queue
-    #[arg(long, value_name = "QUEUE", value_parser = parse::name::<QueueName>)]
+    #[arg(long, value_name = "QUEUE", value_parser = parse::queue)]
     pub(crate) queue: Option<QueueName>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct MoveArgs {
     /// Source queue
-    #[arg(value_name = "FROM", value_parser = parse::name::<QueueName>)]
+    #[arg(value_name = "FROM", value_parser = parse::queue)]
     pub(crate) queue: QueueName,
     /// Target queue
-    #[arg(value_name = "TO", value_parser = parse::name::<QueueName>)]
+    #[arg(value_name = "TO", value_parser = parse::queue)]
     pub(crate) target: QueueName,
     #[command(flatten)]
     pub(crate) filter: MessageFilter,
@@ -346,7 +346,7 @@ pub(crate) struct MoveArgs {
 #[derive(Debug, Args)]
 pub(crate) struct PurgeArgs {
     /// The queue
-    #[arg(value_parser = parse::name::<QueueName>)]
+    #[arg(value_parser = parse::queue)]
     pub(crate) queue: QueueName,
     #[command(flatten)]
     pub(crate) filter: MessageFilter,

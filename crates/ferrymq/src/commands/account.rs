@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use ferrymq_client::admin_wire::{DescribeLogResponse, ListAccountRequest, ListAccountResponse};
-use ferrymq_message::id_text;
+use ferrymq_message::{id_text, log_texts};
 use ferrymq_types::{ReasonCode, Timestamp};
 use serde::Serialize;
 
@@ -50,17 +50,19 @@ impl<'a> EntryDocument<'a> {
     }
 
     fn row(&self) -> Vec<String> {
+        let texts = log_texts(self.from, self.to.unwrap_or(""), self.detail.unwrap_or(""));
+        let [from, to, detail] = texts.map(|it| if it.is_empty() { "-" } else { it });
         vec![
             self.time.clone(),
             self.message_id.clone(),
-            self.from.to_owned(),
-            self.to.unwrap_or("-").to_owned(),
+            from.to_owned(),
+            to.to_owned(),
             self.reason.to_owned(),
             self.mqrc
                 .map_or_else(|| "-".to_owned(), |code| code.to_string()),
             self.who.to_owned(),
             self.operation.unwrap_or("-").to_owned(),
-            self.detail.unwrap_or("-").to_owned(),
+            detail.to_owned(),
         ]
     }
 }

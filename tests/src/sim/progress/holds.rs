@@ -4,7 +4,7 @@ use ferrymq_channel::{ChannelState, SenderMca, StopStatus};
 use ferrymq_objects::AttributeValue;
 use ferrymq_types::QueueName;
 
-use super::setup::{DEAD_LETTERS, Types, XMITQ, channel, word};
+use super::setup::{DEAD_LETTERS, Types, channel, word};
 use super::{RECEIVING, SENDING, World};
 use crate::invariants::{Check, Violation, violated};
 
@@ -22,8 +22,6 @@ pub enum Hold {
     RetriesExhausted,
     /// The sender's status names an undeliverable message, and no dead-letter queue can take it.
     Undeliverable,
-    /// Fewer messages wait than `TRIGDPTH` asks for.
-    BelowTriggerDepth,
 }
 
 impl World {
@@ -63,7 +61,7 @@ impl World {
         violated("progress", what)
     }
 
-    fn machine(&self) -> &SenderMca {
+    pub(super) fn machine(&self) -> &SenderMca {
         self.sender_machine(SENDING, &channel())
             .expect("the member runs")
     }
@@ -96,9 +94,6 @@ impl World {
             ([Some(StopStatus::Stopped), _], ChannelState::Stopped) => Hold::SenderStopped,
             _ if blocker.is_some_and(|it| it.may_block(&scenario.setup)) => Hold::Undeliverable,
             (_, ChannelState::Stopped) if scenario.has_exhausted_retries => Hold::RetriesExhausted,
-            (_, ChannelState::Inactive) if self.backlog() < scenario.setup.trigger_depth => {
-                Hold::BelowTriggerDepth
-            }
             _ => return None,
         })
     }
@@ -115,10 +110,6 @@ impl World {
                 let queue = ("DEADQ", AttributeValue::text(DEAD_LETTERS));
                 self.metadata.alter_queue_manager(SENDING, &[queue]);
                 self.alter_channel(SENDING, "USEDLQ", word("YES"));
-            }
-            Hold::BelowTriggerDepth => {
-                setup.trigger_depth = 1;
-                self.alter_queue(SENDING, XMITQ, "TRIGDPTH", AttributeValue::Number(1));
             }
         }
     }

@@ -201,7 +201,14 @@ impl World {
             .filter(|it| it.earlier_restarts < self.crashes && it.places.is_empty())
             .count() as u64;
         let counted = self.scenario.counted_losses;
-        if !(lost..=lost + uncertain).contains(&counted) {
+        let unconfirmed = self.machine().fast_perhaps_lost();
+        if self.crashes == 0 && unconfirmed > 0 {
+            return violated(
+                "losses_are_counted",
+                format!("{unconfirmed} stayed unconfirmed without a restart"),
+            );
+        }
+        if !(lost.saturating_sub(unconfirmed)..=lost + uncertain).contains(&counted) {
             return violated(
                 "losses_are_counted",
                 format!(

@@ -46,7 +46,7 @@ fn regression_the_record_comes_before_the_header_and_the_count_starts_again() {
             "Reason",
             Value::Int(ReasonCode::MESSAGE_REJECTED.get().cast_signed()),
         ),
-        ("Queue", "PAY".into()),
+        ("Queue", "topic prices, subscription sub".into()),
         ("QueueManager", "QM1".into()),
         ("Topic", "prices".into()),
         ("Subscription", "sub".into()),

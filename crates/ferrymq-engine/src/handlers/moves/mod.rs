@@ -26,7 +26,7 @@ use crate::handlers::planning::{Apart, Plan, planning_handler};
 use crate::handlers::readers::reader_handler;
 use crate::jobs::Jobs;
 use crate::journal::{Detail, Journal, Note};
-use crate::limits::{BACKOUT_THRESHOLD_REACHED, SELECTION_ROWS_MAX};
+use crate::limits::{BACKOUT_THRESHOLD_REACHED, SELECTION_ROWS_MAX, STORING_RETRY_INTERVAL};
 use crate::queues::{Failed, Leaving, Queues};
 use crate::requests::{FetchedFor, LeavingRead, Reader, Requests, RowsFor};
 use crate::routes::Routes;
@@ -162,6 +162,8 @@ impl MoveHandler<'_> {
         self.bodies.recall(sequence, &message);
         if why == Leaving::Expired
             && entry.reports_expiry
+            // The report was put before the hold.
+            && !self.queues.is_held(queue, sequence)
             && !self.queues.expires_as_failed(self.catalog, queue, &entry)
         {
             return self.expire_with_report(step, queue, sequence, &message);
@@ -181,25 +183,31 @@ impl MoveHandler<'_> {
     /// of it left.
     pub(crate) fn retry_poison(&mut self, step: &mut Step<'_>) {
         self.dead_letters.cancel_poison_retry();
-        let unstored = self
-            .dead_letters
-            .next_unstored(self.catalog, self.queues, step.now);
-        let mut apart = Apart::all(unstored, &Leaving::Stored);
+        let mut apart = Vec::new();
         let holding: Vec<ObjectId> = self.queues.holding();
         for queue in holding {
+            let is_served = self.queues.get(queue).is_some_and(|q| !q.has_ended());
             for (sequence, failed) in self.queues.next_held(queue) {
                 let Some(entry) = self.queues.entry(queue, sequence) else {
                     continue;
                 };
-                if entry.state != State::Poison || failed.reason() == ReasonCode::QUEUE_FAULTED {
+                let is_fault = is_served && failed.reason() == ReasonCode::QUEUE_FAULTED;
+                if entry.state != State::Poison || is_fault {
                     // It is being read, or could not be; or it waits for an operator.
                     continue;
                 }
-                let is_over = failed.reason() == BACKOUT_THRESHOLD_REACHED
+                let is_over = is_served
+                    && failed.reason() == BACKOUT_THRESHOLD_REACHED
                     && !self.queues.is_poisoned(self.catalog, queue, &entry);
                 if is_over {
                     availability_handler!(self).show(queue, sequence, Position::ZERO);
                     self.dead_letters.retry_poison_at(step.now);
+                    continue;
+                }
+                if entry.is_demoted && !self.catalog.puts_allowed() {
+                    // Its body would be read in vain.
+                    self.dead_letters
+                        .retry_poison_at(step.now.saturating_add(STORING_RETRY_INTERVAL));
                     continue;
                 }
                 apart.push(Apart {
@@ -248,7 +256,10 @@ impl MoveHandler<'_> {
         }
         entry.backout_count = got.backout_count;
         // The get did not keep the sender's persistence, so the safer one is assumed.
-        entry.is_demoted = !entry.is_persistent() && self.catalog.is_temporary_queue(&name);
+        let length = got.message.stored_length() as u64;
+        entry.is_demoted = !entry.is_persistent()
+            && self.catalog.is_temporary_queue(&name)
+            && self.catalog.check_storable(length).is_ok();
         let mut changes = Vec::new();
         if entry.is_persistent() {
             let (row, body) = (row_of(&got.message, entry.body), got.message.body.clone());
@@ -341,6 +352,7 @@ impl MoveHandler<'_> {
 
     /// Writes a plan, then shows what it moved. The position is that of the last write set that it took.
     pub(crate) fn carry_out(&mut self, step: &mut Step<'_>, mut plan: Plan) -> Position {
+        self.queues.label_notes(self.catalog, &mut plan.notes);
         let entries = self
             .journal
             .account_entries(step.now, plan.notes, &mut plan.changes);

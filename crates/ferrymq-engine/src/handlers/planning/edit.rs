@@ -103,12 +103,21 @@ impl PlanningHandler<'_> {
         if queue.definition_type.is_temporary() && moving.entry.is_persistent() {
             self.check_demotion(&queue, &moving.row.descriptor)?;
         }
+        if moving.entry.is_sent_persistent() {
+            self.catalog
+                .check_storable(message.stored_length() as u64)?;
+        }
         message.descriptor.persistence = moving.entry.persistence_on(&queue);
         let mut target = queue.base.name.to_string();
         if let Some((queue, there)) = &remote {
-            let (me, names) = (&self.catalog.qmgr().attributes.name, (queue, Some(there)));
+            if edited.to.is_none() {
+                moving.mark_return(&mut message.descriptor);
+            }
+            self.catalog
+                .addressed_properties(&edited.properties, queue)?;
+            let names = (queue, Some(there));
             message = with_transmission_header(
-                me,
+                self.catalog,
                 message.descriptor,
                 &message.header,
                 message.body,

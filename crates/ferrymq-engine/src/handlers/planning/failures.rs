@@ -40,7 +40,7 @@ impl PlanningHandler<'_> {
 
     /// The queue that a policy names, if it can take a message from `from`. It is made if it is not there, in the write set of the
     /// message that comes to it first.
-    fn policy_target(
+    pub(super) fn policy_target(
         &mut self,
         step: &Step<'_>,
         from: ObjectId,
@@ -73,6 +73,9 @@ impl PlanningHandler<'_> {
             == Some(&name);
         let qmgr = self.catalog.qmgr();
         let local = match qmgr.former_target(&name).or_else(|| qmgr.queues.get(&name)) {
+            Some(found) if found.base().name == name && name.collides_with(&found.base().name) => {
+                return Err(ReasonCode::OBJECT_ALREADY_EXISTS);
+            }
             // An application created it before a definition gave the name to the queue manager.
             Some(Queue::Local(local)) if local.definition_type.is_temporary() => {
                 return Err(ReasonCode::OBJECT_TYPE_ERROR);
@@ -111,6 +114,9 @@ impl PlanningHandler<'_> {
         if entry.is_some_and(|entry| entry.is_demoted) {
             descriptor.persistence = Persistence::Persistent;
         }
+        if to.is_none() {
+            descriptor.expires_at = descriptor.expiry_at_failure();
+        }
         let mut record = descriptor.failure.take().unwrap_or_default();
         if goes_in_circles(self.catalog, q, &record, failed.reason) {
             return None;
@@ -132,6 +138,8 @@ impl PlanningHandler<'_> {
             by: who.to_owned(),
         };
         record.die(death, count);
+        // The queue that it stopped may have ended.
+        record.faulted = false;
         self.queues
             .note_subscriber(self.catalog, queue, &mut record);
         if to.is_some() {
@@ -207,7 +215,7 @@ impl PlanningHandler<'_> {
             reason: AccountReason::BackedOut,
             who,
         };
-        let definition = self.queues.get(queue).and_then(|q| q.definition());
+        let definition = self.queues.get(queue).and_then(|q| q.failure_definition());
         let backout_queue = definition.and_then(|d| d.backout_requeue_name.clone());
         let way = backout_queue
             .map(|n| routing_handler!(self).way_to(queue, &n, &moved.descriptor, length));
@@ -292,8 +300,16 @@ impl PlanningHandler<'_> {
                 {
                     self.dead_letters.note_refusal(self.queues, queue, sequence);
                 }
-                self.plan_hold(step, place, failed, reason, plan);
-                false
+                let Some(target) = self.fallback_queue(step, place, length, plan) else {
+                    self.plan_hold(step, place, failed, reason, plan);
+                    return false;
+                };
+                if !report.discard() {
+                    self.plan_exception_report(step, sequence, &row, &failed, plan);
+                }
+                moved.reason = AccountReason::DeadLettered(refusal);
+                self.plan_move(queue, sequence, &row, &target, moved, plan);
+                true
             }
         }
     }
@@ -401,7 +417,9 @@ impl PlanningHandler<'_> {
                 }
                 let length = u64::from(length_of(&row));
                 let (name, usage) = (&r.expiry_queue, Usage::Expiry);
-                let target = self.policy_target(step, queue, name, usage, length, plan);
+                let target = self
+                    .policy_target(step, queue, name, usage, length, plan)
+                    .or_else(|why| self.fallback_queue(step, place, length, plan).ok_or(why));
                 let descriptor = row.descriptor.clone();
                 let descriptor = self.died(step, place, descriptor, &failed, &who, to.as_ref());
                 match (target, descriptor) {

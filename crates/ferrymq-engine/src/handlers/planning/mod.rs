@@ -70,8 +70,6 @@ pub(crate) struct Plan {
     pub(crate) copy_bytes: u64,
     /// The last message was refused only because its copies need a write set of their own.
     pub(crate) is_full: bool,
-    /// The journal has no room for the body of its single, demoted message.
-    pub(crate) is_unstorable: bool,
     /// Messages that stay after all, and that nobody could get meanwhile.
     pub(crate) shown: Vec<(ObjectId, Sequence)>,
     /// Delayed messages that an operator has made due.
@@ -175,11 +173,7 @@ impl PlanningHandler<'_> {
         else {
             return;
         };
-        let persistence = if plan.is_unstorable {
-            old.persistence
-        } else {
-            old.persistence_on(target)
-        };
+        let persistence = old.persistence_on(target);
         moved.descriptor.persistence = persistence;
         if persistence != old.persistence {
             let in_memory = old_message.as_ref().map(|message| message.body.clone());
@@ -247,14 +241,9 @@ impl PlanningHandler<'_> {
             State::Fetching,
         );
         entry.is_demoted = old.is_sent_persistent() && !persistent;
-        if plan.is_unstorable {
-            self.dead_letters.store_later(to, new_sequence);
-        }
         self.queues.add_key(to, new_sequence, &new_row.descriptor);
         let operation = plan.operation.id;
-        let detail = if plan.is_unstorable {
-            Detail::text("in memory until the journal has room")
-        } else if is_dead {
+        let detail = if is_dead {
             Detail::of_dead_letter(persistence)
         } else {
             Detail::default()
@@ -391,7 +380,6 @@ impl PlanningHandler<'_> {
             Leaving::TakenBack(due) => {
                 self.plan_taken_back(step, (queue, sequence), row, due, plan)
             }
-            Leaving::Stored => self.plan_storing((queue, sequence), &row, plan),
             Leaving::Rerouted => self.plan_reroute(step, (queue, sequence), &row, plan),
         }
         let others = self

@@ -2,22 +2,27 @@
 //! again when it moves to a permanent queue.
 
 use bytes::Bytes;
-use ferrymq_objects::LocalQueue;
-use ferrymq_types::{
-    AccountReason, MessageDescriptor, MessageRow, ObjectId, Persistence, ReasonCode, Sequence,
-};
+use ferrymq_objects::{LocalQueue, Usage};
+use ferrymq_types::{MessageDescriptor, MessageRow, ObjectId, Persistence, ReasonCode, Sequence};
 
 use super::redrive::{Moving, Order};
-use super::{Apart, Moved, Plan, PlanningHandler};
-use crate::api::{State, Step};
+use super::{Apart, Plan, PlanningHandler};
+use crate::api::{FALLBACK_QUEUE, Step};
 use crate::bodies::bytes_of_length;
 use crate::catalog::Catalog;
 use crate::dead_letters::Origin;
 use crate::entry::{Entry, ROW_BYTES, length_of};
 use crate::handlers::publish::Room;
 use crate::handlers::routing::may_demote;
+use crate::limits::STORING_RETRY_INTERVAL;
 use crate::queues::Failed;
 use crate::topics::is_managed;
+
+fn stored_length(row: &MessageRow) -> u64 {
+    u64::from(length_of(row))
+        .saturating_add(row.descriptor.properties.length() as u64)
+        .saturating_add(row.descriptor.failure_length() as u64)
+}
 
 impl Entry {
     /// Whether its sender made it persistent.
@@ -48,7 +53,7 @@ impl Origin {
 impl PlanningHandler<'_> {
     /// Whether a failed message can leave in `plan`. A demoted one is planned apart, because its body needs a write set.
     ///
-    /// Without room in the journal it leaves all the same, since its queue may end at any moment, and is stored later.
+    /// Without room in the journal it is held, also beyond the end of its queue.
     pub(super) fn prepare_storing(
         &mut self,
         step: &Step<'_>,
@@ -70,37 +75,29 @@ impl PlanningHandler<'_> {
             });
             return false;
         }
-        if self.reserve_body(row, false, plan).is_err() {
-            plan.is_unstorable = true;
-            self.dead_letters.retry_storing(step.now);
-        }
-        true
+        let Err(reason) = self.reserve_body(row, false, plan) else {
+            return true;
+        };
+        self.plan_hold(step, (queue, sequence), failed.clone(), reason, plan);
+        self.dead_letters
+            .retry_poison_at(step.now.saturating_add(STORING_RETRY_INTERVAL));
+        false
     }
 
-    /// Stores a demoted dead letter for which the journal had no room. It goes to the end of its queue.
-    pub(super) fn plan_storing(
+    /// The queue for a failed message that all its targets refused. `None` if a hold keeps it as safe as its sender asked.
+    pub(super) fn fallback_queue(
         &mut self,
+        step: &Step<'_>,
         (queue, sequence): (ObjectId, Sequence),
-        row: &MessageRow,
+        length: u64,
         plan: &mut Plan,
-    ) {
-        let own = self.queues.get(queue).and_then(|q| q.definition()).cloned();
-        if let Some(own) = own
-            && self.reserve_body(row, false, plan).is_ok()
-        {
-            let moved = Moved {
-                descriptor: row.descriptor.clone(),
-                header: row.header.clone(),
-                new_body: None,
-                reason: AccountReason::Moved,
-                who: self.catalog.myself(),
-            };
-            return self.plan_move(queue, sequence, row, &own, moved, plan);
+    ) -> Option<LocalQueue> {
+        let q = self.queues.get(queue)?;
+        if !q.has_ended() && !q.entry(sequence)?.is_demoted {
+            return None;
         }
-        let entry = self.queues.entry(queue, sequence);
-        if entry.is_some_and(|entry| entry.state == State::Fetching) {
-            plan.shown.push((queue, sequence));
-        }
+        self.policy_target(step, queue, FALLBACK_QUEUE, Usage::DeadLetter, length, plan)
+            .ok()
     }
 
     fn reserve_body(
@@ -112,10 +109,10 @@ impl PlanningHandler<'_> {
         if !self.catalog.puts_allowed() {
             return Err(ReasonCode::STORAGE_MEDIUM_FULL);
         }
+        // It fitted when it was demoted. A conversion to replicas may have halved the limit since, but not that of the journal.
+        let limit = self.catalog.limits().write_set_bytes_max;
         let room = Room {
-            write_bytes: ROW_BYTES
-                .saturating_add(length_of(row).into())
-                .saturating_add(row.descriptor.properties.length() as u64),
+            write_bytes: stored_length(row).saturating_add(ROW_BYTES).min(limit),
             ..Room::default()
         };
         self.reserve_bytes(room, dry_run, plan)
@@ -151,6 +148,7 @@ impl PlanningHandler<'_> {
             return Ok(None);
         }
         self.check_demotion(target, &moving.row.descriptor)?;
+        self.catalog.check_storable(stored_length(&moving.row))?;
         let bytes = bytes_of_length(entry.length.into());
         self.bodies
             .check_memory(Persistence::NonPersistent, bytes)?;

@@ -24,10 +24,16 @@ impl PlanningHandler<'_> {
         transmission_queue: &LocalQueue,
         plan: &mut Plan,
     ) {
-        let (me, own) = (&self.catalog.qmgr().attributes.name, &row.descriptor);
+        let own = &row.descriptor;
         let names = (name, Some(member));
-        let wrapped =
-            with_transmission_header(me, own.clone(), &row.header, Bytes::new(), names, step);
+        let wrapped = with_transmission_header(
+            self.catalog,
+            own.clone(),
+            &row.header,
+            Bytes::new(),
+            names,
+            step,
+        );
         // It keeps its group on the transmission queue, so that only whole groups are recalled.
         let mut descriptor = MessageDescriptor {
             correlation_id: transit::MOVING,

@@ -16,8 +16,8 @@ use ferrymq_types::{
 use super::{Moved, Plan, PlanningHandler};
 use crate::api::{Move, MoveTo, REMOVED_QUEUE, State, Step};
 use crate::dead_letters::{
-    Origin, check_retry, dead_letter_header, failed_on_foreign_route, is_route_ambiguous,
-    with_header, without_header,
+    Origin, check_retry, check_subscriber, dead_letter_header, failed_on_foreign_route,
+    is_route_ambiguous, with_header, without_header,
 };
 use crate::entry::Entry;
 use crate::handlers::routing::{Destination, on_its_way, routing_handler};
@@ -58,6 +58,23 @@ pub(crate) struct Order<'a> {
     pub(crate) header: bool,
     /// Nothing is moved.
     pub(crate) dry_run: bool,
+}
+
+impl Moving {
+    /// Lets channels carry the record of a retry to the queue manager where it failed, which continues its counts and finds the
+    /// subscription by name. They drop the record of every other live message.
+    pub(super) fn mark_return(&self, retry: &mut MessageDescriptor) {
+        let before = self.row.descriptor.failure.as_deref();
+        let is_foreign = before.and_then(FailureRecord::foreign).is_some();
+        if self.origin.elsewhere.is_some()
+            && (is_foreign || self.origin.subscriber.is_some())
+            && let Some(record) = &mut retry.failure
+        {
+            record.forbid_return();
+            let done = record.intervention.get_or_insert_default();
+            done.subscriber.clone_from(&self.origin.subscriber);
+        }
+    }
 }
 
 impl PlanningHandler<'_> {
@@ -115,7 +132,14 @@ impl PlanningHandler<'_> {
                     self.check_return(&moving, plan)?;
                     let named = queue_manager.as_ref().map(QueueManagerName::as_str);
                     let me = self.catalog.qmgr().attributes.name.as_str();
-                    if named.unwrap_or(me) == moving.origin.elsewhere.as_deref().unwrap_or(me) {
+                    // No receiver has checked the local namesake of a queue that only a foreign record names.
+                    let record = moving.row.descriptor.failure.as_ref();
+                    let is_foreign_name = named.is_none()
+                        && record.is_some_and(|it| it.foreign().is_some())
+                        && dead_letter_header(&moving.row).is_none();
+                    if is_foreign_name
+                        || named.unwrap_or(me) == moving.origin.elsewhere.as_deref().unwrap_or(me)
+                    {
                         let names = (queue, queue_manager.as_ref());
                         return self.plan_return(step, moving, names, &order, plan);
                     }
@@ -176,7 +200,7 @@ impl PlanningHandler<'_> {
             return self.plan_republish(step, &moving, &to, order, plan);
         }
         let destination = self.resolve_origin(&moving, (name, queue_manager), plan)?;
-        self.plan_send_to(step, moving, (name, &destination), order, plan)
+        self.plan_send_to(step, moving, (name, &destination), true, order, plan)
     }
 
     /// The way to `name`, the origin queue of a message. One that failed on a transmission queue goes over that queue.
@@ -214,11 +238,14 @@ impl PlanningHandler<'_> {
 
     /// Whether a dead letter may go to its origin although nobody has named that queue.
     pub(super) fn check_return(&self, moving: &Moving, plan: &mut Plan) -> Result<(), ReasonCode> {
-        check_retry(self.catalog.qmgr(), &moving.row, &moving.origin).inspect_err(|_| {
-            let origin = moving.origin.queue.as_ref();
-            plan.operation
-                .set_target(origin.map(ToString::to_string).unwrap_or_default());
-        })
+        let (objects, row) = (self.catalog.qmgr(), &moving.row);
+        check_retry(objects, row, &moving.origin)
+            .and_then(|()| check_subscriber(objects, self.topics, row, &moving.origin))
+            .inspect_err(|_| {
+                let origin = moving.origin.queue.as_ref();
+                plan.operation
+                    .set_target(origin.map(ToString::to_string).unwrap_or_default());
+            })
     }
 
     /// Plans that a delayed message is delivered at once. It keeps its place and its backout count.
@@ -300,7 +327,7 @@ impl PlanningHandler<'_> {
         plan: &mut Plan,
     ) -> Result<(), ReasonCode> {
         let destination = self.resolve_target(name, queue_manager, plan)?;
-        self.plan_send_to(step, moving, (name, &destination), order, plan)
+        self.plan_send_to(step, moving, (name, &destination), false, order, plan)
     }
 
     /// As [`PlanningHandler::plan_send`], for a name that is resolved.
@@ -309,6 +336,7 @@ impl PlanningHandler<'_> {
         step: &Step<'_>,
         moving: Moving,
         (name, destination): (&QueueName, &Destination),
+        is_return: bool,
         order: &Order<'_>,
         plan: &mut Plan,
     ) -> Result<(), ReasonCode> {
@@ -329,7 +357,17 @@ impl PlanningHandler<'_> {
         } else {
             self.as_put(&moving, order, step.now)
         };
+        if is_return && !is_dead && !order.header {
+            moving.mark_return(&mut message.0);
+        }
         let is_retry = !is_dead && moving.origin.queue.as_ref() == Some(name);
+        if is_retry
+            && !order.header
+            && let (Some(record), Some(before)) =
+                (&mut message.0.failure, &moving.row.descriptor.failure)
+        {
+            record.resume_delivery(before);
+        }
         let due = moving.schedule(step.now, is_retry);
         // A transmission header repeats the persistence.
         message.0.persistence = moving.entry.persistence_on(target);
@@ -342,6 +380,10 @@ impl PlanningHandler<'_> {
                 .failure
                 .get_or_insert_default()
                 .set_intervention(Some(Box::new(done)));
+        }
+        if let Some((queue, _)) = &destination.remote {
+            self.catalog
+                .addressed_properties(&message.0.properties, queue)?;
         }
         let message = on_its_way(self.catalog, step, destination, message);
         self.plan_order(moving, target, message, order, plan)?;
@@ -377,6 +419,14 @@ impl PlanningHandler<'_> {
             Err(ReasonCode::Q_FULL) if stays => {}
             other => other?,
         }
+        let is_faulted = descriptor
+            .failure
+            .as_ref()
+            .is_some_and(|record| record.faulted && record.removed.is_none());
+        if is_faulted && moving.entry.is_persistent() && target.definition_type.is_temporary() {
+            // It would wait for an operator in memory only.
+            return Err(ReasonCode::PERSISTENT_NOT_ALLOWED);
+        }
         let unstored = self.prepare_persistence(&moving, target, order, plan)?;
         if order.dry_run {
             return if stays {
@@ -385,10 +435,6 @@ impl PlanningHandler<'_> {
                 self.reserve_room(target, plan)
             };
         }
-        let is_faulted = descriptor
-            .failure
-            .as_ref()
-            .is_some_and(|record| record.faulted && record.removed.is_none());
         // The body is stored again if its dead-letter header was split off.
         let split = moving
             .message
@@ -569,7 +615,7 @@ impl PlanningHandler<'_> {
     ) -> (MessageDescriptor, Bytes) {
         let mut descriptor = moving.row.descriptor.clone();
         let header = without_header(&mut descriptor, moving.row.header.clone());
-        let expires_at = descriptor.expires_at;
+        let expires_at = descriptor.expiry_at_failure();
         descriptor.expires_at = match (order.expiry, expires_at, moving.origin.died) {
             (MoveExpiry::Original, at, _) | (MoveExpiry::Remaining, at, None) => at,
             (MoveExpiry::Never, ..) | (MoveExpiry::Remaining, None, Some(_)) => None,

@@ -156,6 +156,7 @@ impl PlanningHandler<'_> {
                 ReasonCode::PUBLICATION_FAILURE
             });
         }
+        copies.check_storable(self.catalog, self.queues)?;
         self.reserve_bytes(copies.room(), order.dry_run, plan)?;
         if order.dry_run {
             plan.operation.reserved.clone_from(&copies.planned);

@@ -58,13 +58,18 @@ impl PlanningHandler<'_> {
         from: ObjectId,
         row: &MessageRow,
     ) -> Option<(LocalQueue, Moved)> {
-        let (header, length) = TransmissionHeader::read(&row.header, step.now).ok()?;
+        let (mut header, length) = TransmissionHeader::read(&row.header, step.now).ok()?;
         if row.descriptor.correlation_id != NOT_FIXED
             || !header.remote_queue_manager.trim().is_empty()
         {
             return None;
         }
-        let name = ObjectName::parse(&header.remote_queue, "").ok()?;
+        header
+            .descriptor
+            .complete_reply_to(&row.descriptor.reply_to_queue);
+        let mut properties = row.descriptor.properties.clone();
+        let queue = properties.take_destination(header.remote_queue);
+        let name = ObjectName::parse(&queue, "").ok()?;
         let qmgr = Arc::clone(self.catalog.qmgr());
         let resolved = self.routes.resolve(&qmgr, &name, &Wish::default()).ok()?;
         let found = resolved.resolution;
@@ -75,8 +80,9 @@ impl PlanningHandler<'_> {
             Target::Local(local) => {
                 let descriptor = MessageDescriptor {
                     persistence: row.descriptor.persistence,
-                    properties: row.descriptor.properties.clone(),
+                    properties,
                     expires_at: row.descriptor.expires_at,
+                    failure: row.descriptor.failure.clone(),
                     channel_hops: row.descriptor.channel_hops,
                     // Of what was put here nobody needs to know it here.
                     put_queue_manager: row

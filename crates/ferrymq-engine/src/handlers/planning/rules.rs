@@ -183,7 +183,7 @@ impl PlanningHandler<'_> {
             })
             .ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
         let name = self.present_origin(&name, &moving.origin, plan)?;
-        let target = match self.catalog.qmgr().queues.get(&name) {
+        let target = match self.catalog.qmgr().queue(&name) {
             Some(Queue::Local(local)) => local.clone(),
             Some(Queue::Remote(_) | Queue::Alias(_) | Queue::Model(_)) | None => {
                 return Err(ReasonCode::UNKNOWN_OBJECT_NAME);

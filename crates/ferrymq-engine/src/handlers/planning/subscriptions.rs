@@ -24,6 +24,7 @@ impl PlanningHandler<'_> {
                 .and_then(|queue| self.queues.get(queue)?.subscriber())
                 .filter(|present| {
                     *present == wanted
+                        || present.for_partner() == *wanted
                         || (wanted.durable
                             && present.name == wanted.name
                             && present.owner == wanted.owner)
@@ -47,8 +48,8 @@ impl PlanningHandler<'_> {
             Some(subscriber) if self.catalog.local(&own).is_err() => self
                 .catalog
                 .qmgr()
-                .subscription_label(subscriber)
-                .poison_queue(),
+                .subscription_poison_queue(subscriber)
+                .unwrap_or(own),
             Some(_) | None => own,
         }
     }

@@ -17,7 +17,8 @@ use ferrymq_types::{
 use super::{CopyHandler, PublishHandler};
 use crate::api::{Failure, ObjectName, Put, State, Step};
 use crate::bodies::{Bodies, memory_bytes};
-use crate::dead_letters::record_header;
+use crate::catalog::Catalog;
+use crate::dead_letters::{record_header, record_long_destination};
 use crate::entry::{ROW_BYTES, new_entry};
 use crate::handlers::commit::commit_handler;
 use crate::handlers::messages::message_handler;
@@ -163,7 +164,7 @@ const fn is_persistent(message: &Message) -> bool {
 
 /// Bytes of a persistent message in a write set, without its body.
 fn row_bytes(message: &Message) -> u64 {
-    let beside = message.stored_length().saturating_sub(message.body.len());
+    let beside = message.total_length().saturating_sub(message.body.len());
     ROW_BYTES.saturating_add(beside as u64)
 }
 
@@ -252,6 +253,18 @@ impl Copies {
             }
         }
         room
+    }
+
+    /// 2031 or 2192 if the dead letter of a demoted copy could not be stored.
+    pub(crate) fn check_storable(
+        &self,
+        catalog: &Catalog,
+        queues: &Queues,
+    ) -> Result<(), ReasonCode> {
+        let mut demoted = self.addressed.iter().filter(|copy| copy.is_demoted);
+        demoted.try_for_each(|copy| {
+            queues.check_storable(catalog, copy.queue, copy.message.stored_length() as u64)
+        })
     }
 
     /// Whether a queue takes one message more than is planned for it already.
@@ -367,7 +380,7 @@ impl CopyHandler<'_> {
         {
             return None;
         }
-        let beside = (checked.message.stored_length() as u64).saturating_add(ROW_BYTES);
+        let beside = (checked.message.total_length() as u64).saturating_add(ROW_BYTES);
         let feedback = MessageDescriptor::FEEDBACK_COA;
         routing_handler!(self).make_report(step, &checked.message, arrival, feedback, beside)
     }
@@ -395,6 +408,7 @@ impl CopyHandler<'_> {
             &me,
             step.now,
         );
+        record_long_destination(self.catalog, &mut descriptor, &header, name.queue.as_str());
         if is_managed(&name.queue)
             && name.queue_manager.is_none()
             && let Ok(queue) = self.catalog.local(&name.queue)

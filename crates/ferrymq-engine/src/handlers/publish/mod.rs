@@ -168,6 +168,7 @@ impl PublishHandler<'_> {
         copies: Copies,
         record: Option<UnitOfWorkRow>,
     ) -> Result<Position, Failure> {
+        copies.check_storable(self.catalog, self.queues)?;
         let room = copies.room();
         room.check_memory(self.bodies)?;
         if let Some(unit) = syncpoint {

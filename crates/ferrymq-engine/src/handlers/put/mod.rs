@@ -145,7 +145,7 @@ impl PutHandler<'_> {
         let bytes = memory_bytes(&checked.message);
         let write_bytes = match checked.message.descriptor.persistence {
             Persistence::Persistent => {
-                (checked.message.stored_length() as u64).saturating_add(ROW_BYTES)
+                (checked.message.total_length() as u64).saturating_add(ROW_BYTES)
             }
             Persistence::NonPersistent => 0,
         };
@@ -357,15 +357,14 @@ pub(crate) fn recognise_dead_letter(
     };
     // A channel signs its own headers; other dead letters are only passing through it.
     let channel = &receiver.row.channel;
-    if DeadLetterHeader::read(&put.header)
-        .is_ok_and(|header| header.put_application_name == channel.as_str())
+    if let Ok(header) = DeadLetterHeader::read(&put.header)
+        && header.put_application_name == channel.as_str()
     {
-        record_channel(
-            &mut put.descriptor,
-            &put.header,
-            &catalog.qmgr().attributes.name,
-            channel,
-        );
+        let descriptor = &mut put.descriptor;
+        let queue = descriptor
+            .properties
+            .take_destination(header.destination_queue);
+        record_channel(catalog, descriptor, &put.header, &queue, channel);
         if let (Some(record), Some(user)) =
             (&mut put.descriptor.failure, connections.user(connection))
         {

@@ -6,7 +6,7 @@ use ferrymq_objects::{Attributes, DefinitionType};
 use ferrymq_types::{AccountReason, ObjectId, Position, QueueName, Sequence};
 
 use super::QueueAdminHandler;
-use crate::api::{Answer, Failure, Reply, Step};
+use crate::api::{Answer, Failure, Reply, State, Step};
 use crate::handlers::messages::message_handler;
 use crate::handlers::moves::move_handler;
 use crate::handlers::provisioning::provisioning_handler;
@@ -17,6 +17,8 @@ use crate::queues::Cause;
 impl QueueAdminHandler<'_> {
     /// Deletes a dynamic queue: its name is free at once, and its messages go. Those that a unit of work has in hand go when it
     /// ends: the queue of a temporary one is gone for everybody else before that. Nothing, if it is none.
+    ///
+    /// The failed messages of a temporary or managed queue stay until they have become dead letters.
     pub(crate) fn delete_dynamic(
         &mut self,
         step: &mut Step<'_>,
@@ -30,6 +32,9 @@ impl QueueAdminHandler<'_> {
         self.queues.begin_retiring(id);
         reader_handler!(self).end_reads_of(step, id);
         self.purge(step, id, who);
+        if self.queues.get(id).is_some_and(|q| !q.poison().is_empty()) {
+            self.dead_letters.retry_poison_at(step.now);
+        }
         self.retire(step)
     }
 
@@ -42,6 +47,7 @@ impl QueueAdminHandler<'_> {
             let some: Vec<(ObjectId, Sequence)> = q
                 .entries(Unbounded)
                 .filter(|(_, entry)| !entry.state.is_held())
+                .filter(|(_, entry)| !(q.has_ended() && entry.state == State::Poison))
                 .take(CHANGES_PER_WRITE_SET)
                 .map(|(sequence, _)| (id, sequence))
                 .collect();
@@ -58,8 +64,15 @@ impl QueueAdminHandler<'_> {
     pub(crate) fn retire(&mut self, step: &mut Step<'_>) -> Position {
         let mut last = Position::ZERO;
         for id in self.queues.retiring() {
-            let who = self.catalog.myself();
-            self.purge(step, id, &who);
+            // This runs after every request, and a full journal can keep many messages waiting.
+            if self
+                .queues
+                .get(id)
+                .is_some_and(|q| !q.has_nothing_to_purge())
+            {
+                let who = self.catalog.myself();
+                self.purge(step, id, &who);
+            }
             let Some(q) = self.queues.get(id).filter(|q| q.depth() > 0) else {
                 last = self
                     .queues

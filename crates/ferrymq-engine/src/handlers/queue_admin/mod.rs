@@ -95,13 +95,13 @@ impl QueueAdminHandler<'_> {
         if !purge && self.queues.get(id).is_some_and(|q| q.depth() > 0) {
             return Err(Failure::of(ReasonCode::Q_NOT_EMPTY, queue));
         }
+        self.take_all_away(step, id, who);
         if deletes && self.catalog.is_dynamic(id) {
             let position = self.delete_dynamic(step, id, who);
             // The transmission queue of a channel that is still there is made again.
             self.adopt_clusters(step);
             return Ok((position, Reply::Done));
         }
-        self.take_all_away(step, id, who);
         self.queues.set_closed(self.journal, step, id, true);
         Ok((self.queues.last_change(id), Reply::Done))
     }

@@ -70,6 +70,10 @@ impl RedistributeHandler<'_> {
             (failure.sent, failure.removed) = (None, None);
             if let Some(done) = &mut failure.intervention {
                 (done.moved, done.operation, done.undo) = (None, None, None);
+                if done.transmission_queue.is_some() {
+                    // The queue of that name here may lead elsewhere.
+                    failure.forbid_return();
+                }
             }
             self.catalog.drop_newer_fields(failure);
         }
@@ -77,7 +81,7 @@ impl RedistributeHandler<'_> {
         let (descriptor, bytes) = (&message.descriptor, memory_bytes(&message));
         let (write_bytes, has_room) = match descriptor.persistence {
             Persistence::Persistent => (
-                (message.stored_length() as u64).saturating_add(ROW_BYTES),
+                (message.total_length() as u64).saturating_add(ROW_BYTES),
                 self.catalog.puts_allowed(),
             ),
             Persistence::NonPersistent => {

@@ -56,8 +56,8 @@ handler! {
     }
 }
 
-/// Bytes of a transmission header with its extension for groups, rounded up.
-const HEADER_BYTES: u64 = TransmissionHeader::LENGTH as u64 + 128;
+/// Bytes of a transmission header with its extension for groups and the queue's full name, rounded up.
+const HEADER_BYTES: u64 = TransmissionHeader::LENGTH as u64 + 416;
 
 /// Messages that move together or not at all: a single one, or a group.
 type Parcel = [(Key, Entry)];
@@ -194,7 +194,11 @@ impl RedistributeHandler<'_> {
         };
         for ((_, entry), row) in parcel.iter().zip(&mut rows) {
             let length = u64::from(entry.length).saturating_add(HEADER_BYTES);
-            let properties = transit::properties_for(&row.descriptor, entry);
+            let properties = transit::properties_for(&row.descriptor, entry).filter(|it| {
+                // Members share their definitions, so only a dynamic queue needs its full name.
+                !self.catalog.is_dynamic(round.queue)
+                    || self.catalog.addressed_properties(it, &name).is_ok()
+            });
             let (Some(properties), Ok(())) = (properties, self.queues.check_room(&way, length))
             else {
                 return;

@@ -6,7 +6,7 @@ use ferrymq_types::{
 };
 
 use super::RedriveHandler;
-use crate::api::{DeadLetterReply, REMOVED_QUEUE, Step};
+use crate::api::{DeadLetterReply, FALLBACK_QUEUE, REMOVED_QUEUE, Step};
 use crate::bodies::memory_bytes;
 use crate::entry::ROW_BYTES;
 use crate::handlers::moves::move_handler;
@@ -107,6 +107,8 @@ impl RedriveHandler<'_> {
         }
         let usage = if name.is_poison_queue() {
             Usage::Poison
+        } else if name.as_str() == FALLBACK_QUEUE {
+            Usage::DeadLetter
         } else if let Some(usage) = self.queues.usage_of_target(self.catalog, name) {
             usage
         } else {

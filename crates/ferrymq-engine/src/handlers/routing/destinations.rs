@@ -13,7 +13,7 @@ use super::{RoutingHandler, with_transmission_header};
 use crate::api::{ObjectName, Step};
 use crate::bodies::memory_bytes;
 use crate::catalog::Catalog;
-use crate::dead_letters::mark_local_failure;
+use crate::dead_letters::{mark_local_failure, record_header};
 use crate::routes::Wish;
 
 /// A queue that takes a message: a local one, or the transmission queue on the way to another queue manager.
@@ -33,12 +33,16 @@ impl RoutingHandler<'_> {
         mut length: u64,
     ) -> Result<Destination, ReasonCode> {
         let way = self.destination(name, None)?;
-        if way.remote.is_some() {
+        if let Some((queue, _)) = &way.remote {
             // Queue managers whose queues lead to each other (invariant D5).
             if descriptor.hops() >= CHANNEL_HOPS_MAX {
                 return Err(ReasonCode::ROUTE_LOOP);
             }
-            length = length.saturating_add(TransmissionHeader::LENGTH as u64);
+            let own = &descriptor.properties;
+            let addressed = self.catalog.addressed_properties(own, queue)?;
+            length = length
+                .saturating_add(TransmissionHeader::LENGTH as u64)
+                .saturating_add(addressed.length().saturating_sub(own.length()) as u64);
         }
         self.queues.check_target(from, &way.queue, length)?;
         Ok(way)
@@ -79,7 +83,7 @@ impl RoutingHandler<'_> {
         &mut self,
         step: &Step<'_>,
         from: ObjectId,
-        message: Message,
+        mut message: Message,
     ) -> Result<(LocalQueue, Message), ReasonCode> {
         let persistence = message.descriptor.persistence;
         match persistence {
@@ -90,6 +94,12 @@ impl RoutingHandler<'_> {
         }
         let length = message.data_length() as u64;
         let way = self.way_to_dead_letters(from, &message.descriptor, length)?;
+        let record = message.descriptor.failure.as_ref();
+        if way.remote.is_some() && record.is_none_or(|it| it.current.is_none()) {
+            // Only a record can carry the expiry.
+            let (me, by) = (&self.catalog.qmgr().attributes.name, self.catalog.myself());
+            record_header(&mut message.descriptor, &message.header, me, by);
+        }
         let (descriptor, header) = on_way_as_dead(
             self.catalog,
             step,
@@ -174,7 +184,11 @@ pub(crate) fn on_way_as_dead(
     (mut descriptor, header): (MessageDescriptor, Bytes),
 ) -> (MessageDescriptor, Bytes) {
     if way.remote.is_some() {
+        descriptor.record_expiry();
         descriptor.expires_at = None;
+        if let Some(record) = &mut descriptor.failure {
+            catalog.drop_newer_fields(record);
+        }
     }
     on_its_way(catalog, step, way, (descriptor, header))
 }
@@ -192,6 +206,6 @@ pub(crate) fn on_its_way(
     let me = &catalog.qmgr().attributes.name;
     let header = mark_local_failure(me, &mut descriptor, header);
     let names = (queue, Some(queue_manager));
-    let wrapped = with_transmission_header(me, descriptor, &header, Bytes::new(), names, step);
+    let wrapped = with_transmission_header(catalog, descriptor, &header, Bytes::new(), names, step);
     (wrapped.descriptor, wrapped.header)
 }

@@ -20,6 +20,7 @@ use crate::catalog::Catalog;
 use crate::journal::Journal;
 use crate::queues::Queues;
 use crate::routes::{NOT_FIXED, Resolved, Routes, Wish};
+use crate::topics::is_managed;
 
 pub(crate) use destinations::{Destination, on_its_way, on_way_as_dead};
 pub use reports::{REPORT_DATA_LENGTH, report_about};
@@ -155,6 +156,9 @@ impl RoutingHandler<'_> {
         let queue = route.queue;
         let mut descriptor = put.descriptor;
         check_descriptor(&descriptor)?;
+        if self.catalog.is_fallback(queue.base.id) {
+            return Err(Failure::of(ReasonCode::PUT_INHIBITED, &queue.base.name));
+        }
         // Queue managers that route to each other (invariant D5).
         if route.remote.is_some() && descriptor.hops() >= CHANNEL_HOPS_MAX {
             return Err(Failure::of(ReasonCode::ROUTE_LOOP, &queue.base.name));
@@ -189,6 +193,14 @@ impl RoutingHandler<'_> {
         {
             return Err(ReasonCode::PROPERTIES_TOO_BIG.into());
         }
+        if let Some((name, _)) = &route.remote
+            && let Err(reason) = self
+                .catalog
+                .addressed_properties(&descriptor.properties, name)
+        {
+            let text = "this queue's name travels as one more property, which exceeds their limit; use fewer or shorter properties";
+            return Err(Failure::of(reason, name).explained(text));
+        }
         let length = (put.header.len() as u64)
             .saturating_add(put.body.len() as u64)
             .saturating_add(descriptor.properties.length() as u64);
@@ -197,6 +209,10 @@ impl RoutingHandler<'_> {
         }
         if length > u64::from(self.catalog.qmgr().attributes.max_message_length) {
             return Err(ReasonCode::MSG_TOO_BIG_FOR_Q_MGR.into());
+        }
+        if is_demoted {
+            self.queues
+                .check_storable(self.catalog, queue.base.id, length)?;
         }
         if descriptor.message_id.is_none() {
             descriptor.message_id = self.journal.next_message_id(self.catalog);
@@ -225,7 +241,7 @@ impl RoutingHandler<'_> {
                 body: put.body,
             },
             Some((remote_queue, remote_queue_manager)) => with_transmission_header(
-                &self.catalog.qmgr().attributes.name,
+                self.catalog,
                 descriptor,
                 &put.header,
                 put.body,
@@ -276,7 +292,9 @@ pub(crate) fn may_demote(
     queue: &LocalQueue,
     descriptor: &MessageDescriptor,
 ) -> bool {
-    is_of_jms(descriptor) || catalog.is_jms_queue(queue.base.id)
+    // The retry of a subscriber's dead letter may come from another queue manager.
+    let is_retry = descriptor.failure.is_some() && is_managed(&queue.base.name);
+    is_retry || is_of_jms(descriptor) || catalog.is_jms_queue(queue.base.id)
 }
 
 /// Whether it was put over AMQP, or is a native reply to a JMS request, whose persistence it copies.
@@ -286,8 +304,9 @@ fn is_of_jms(descriptor: &MessageDescriptor) -> bool {
 }
 
 /// A message as it is on a transmission queue. Without a queue manager it is for whoever takes it of those that have the queue.
+/// The caller has checked [`Catalog::addressed_properties`], unless no other queue can have the MQ name of `queue`.
 pub(crate) fn with_transmission_header(
-    me: &QueueManagerName,
+    catalog: &Catalog,
     descriptor: MessageDescriptor,
     header: &Bytes,
     body: Bytes,
@@ -295,8 +314,11 @@ pub(crate) fn with_transmission_header(
     step: &Step<'_>,
 ) -> Message {
     let mut outer = descriptor.clone();
+    if let Ok(properties) = catalog.addressed_properties(&outer.properties, queue) {
+        outer.properties = properties;
+    }
     if outer.put_queue_manager.is_none() {
-        outer.put_queue_manager = Some(me.clone());
+        outer.put_queue_manager = Some(catalog.qmgr().attributes.name.clone());
     }
     if queue_manager.is_none() {
         outer.correlation_id = NOT_FIXED;

@@ -14,6 +14,7 @@ use ferrymq_types::{
 use super::{Checked, RoutingHandler};
 use crate::api::{ObjectName, Put, Step};
 use crate::bodies::memory_bytes;
+use crate::dead_letters::record_long_destination;
 use crate::entry::ROW_BYTES;
 use crate::journal::{Detail, Note, account_name};
 use crate::routes::Wish;
@@ -80,6 +81,7 @@ pub fn report_about(
         properties: from.properties.clone(),
         ..MessageDescriptor::default()
     };
+    descriptor.properties.remove_destination();
     if !header.is_empty() || !body.is_empty() {
         descriptor.format.clone_from(&described.format);
         descriptor.encoding = described.encoding;
@@ -145,7 +147,7 @@ impl Report {
     /// Bytes that it adds to a write set.
     pub(crate) fn write_bytes(&self) -> u64 {
         match self {
-            Self::To { message, .. } => (message.stored_length() as u64).saturating_add(ROW_BYTES),
+            Self::To { message, .. } => (message.total_length() as u64).saturating_add(ROW_BYTES),
             Self::Nowhere(_) => ROW_BYTES,
         }
     }
@@ -196,6 +198,7 @@ impl RoutingHandler<'_> {
             &made_by,
             step.now,
         );
+        record_long_destination(self.catalog, &mut descriptor, &header, queue);
         if descriptor.message_id.is_none() {
             descriptor.message_id = self.journal.next_message_id(self.catalog);
         }

@@ -361,7 +361,9 @@ impl SubscriptionHandler<'_> {
             changes.extend(change);
         }
         if subscription.is_durable() {
-            changes.push(Change::SetSubscription(Box::new(subscription.row(number))));
+            changes.push(Change::SetSubscription(Box::new(
+                subscription.row(self.catalog, number),
+            )));
         }
         let queue = subscription.managed.as_ref().map(|(queue, _)| *queue);
         let position = if changes.is_empty() && self.journal.is_beyond_reserved() {

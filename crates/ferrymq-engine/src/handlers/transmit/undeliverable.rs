@@ -80,7 +80,9 @@ fn rewrap(
     };
     // The queue keeps the message as what it was on the transmission queue.
     descriptor.persistence = message.descriptor.persistence;
+    descriptor.complete_reply_to(&message.descriptor.reply_to_queue);
     descriptor.properties = message.descriptor.properties.clone();
+    let queue = descriptor.properties.take_destination(queue);
     descriptor.expires_at = message.descriptor.expires_at;
     descriptor.failure.clone_from(&message.descriptor.failure);
     let original = Message {
@@ -97,7 +99,7 @@ fn rewrap(
         &format!("sender {channel}"),
         step.now,
     );
-    record_channel(&mut descriptor, &header, queue_manager, channel);
+    record_channel(catalog, &mut descriptor, &header, &queue, channel);
     if let (Some(record), Some(from)) = (&mut descriptor.failure, from) {
         note_route(catalog, record, from);
     }

@@ -3,7 +3,9 @@
 mod alerts;
 mod dead_groups;
 mod elsewhere;
+mod ended_queues;
 mod exact_undo;
+mod foreign;
 mod jobs;
 mod keeping;
 mod keys;

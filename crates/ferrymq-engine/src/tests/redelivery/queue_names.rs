@@ -1,10 +1,11 @@
 //! Dead-letter queues of queues whose names IBM MQ would refuse.
 
 use ferrymq_objects::{AuthorityChecks, Queue};
+use ferrymq_types::{PROPERTIES_MAX, Properties, Property, PropertyValue};
 
 use super::*;
 use crate::tests::handles::NOTHING;
-use crate::tests::harness::local;
+use crate::tests::harness::{SAME_HASH, local, remote};
 
 #[test]
 fn a_long_name_is_stored_only_when_every_node_can_read_it() {
@@ -48,4 +49,63 @@ fn a_long_name_is_stored_only_when_every_node_can_read_it() {
             assert_eq!(record(&mut w, form).current.unwrap().queue.as_str(), source);
         }
     }
+}
+
+/// `R` leads to the first of two names with one hash, and a local queue has the second.
+fn with_long_remote(command_version: u32) -> World {
+    let [there, here] = SAME_HASH;
+    let mut w = World::new();
+    w.command_version = command_version;
+    w.alter(|qmgr| {
+        let mut far = remote(8, "R");
+        far.remote_name = Some(queue_name(there));
+        qmgr.queues.insert(queue_name("R"), Queue::Remote(far));
+        qmgr.queues
+            .insert(queue_name(here), Queue::Local(local(40, here)));
+    });
+    w
+}
+
+#[test]
+fn regression_a_full_destination_is_stored_from_version_13_or_the_put_is_refused() {
+    let property = |n| Property {
+        name: format!("p{n}"),
+        value: PropertyValue::String(String::new()),
+    };
+    for (version, refusal) in [(12, None), (13, Some(ReasonCode::PROPERTIES_TOO_BIG))] {
+        let mut w = with_long_remote(version);
+        w.put(put("R", "x"));
+        let waiting = w.browse("XQ");
+        assert_eq!(
+            waiting[0].message.descriptor.properties.is_empty(),
+            version == 12
+        );
+        let mut full = put("R", "y");
+        full.descriptor.properties =
+            Properties::new((0..PROPERTIES_MAX).map(property).collect()).unwrap();
+        let answer = w.answer(C1, Request::Put(Box::new(full))).1;
+        assert_eq!(answer.err().map(|it| it.reason), refusal);
+    }
+}
+
+#[test]
+fn regression_a_message_that_expires_on_a_transmission_queue_keeps_its_full_names() {
+    let mut w = with_long_remote(13);
+    policy(&mut w, "orders.>", |p| {
+        p.expiry_action = Some(ExpiryAction::ExpiryQueue);
+        p.expiry_name = Some(Some(queue_name("LATE")));
+    });
+    let mut message = put("R", "x");
+    message.descriptor.expires_at = Some(w.now.saturating_add(SECOND));
+    message.descriptor.reply_to_queue = "shop:replies".into();
+    w.put(message);
+    w.pass(SECOND * 600);
+    assert!(w.is_empty("XQ"));
+    assert_eq!(
+        record(&mut w, "LATE").current.unwrap().queue.as_str(),
+        SAME_HASH[0]
+    );
+    let expired = w.browse("LATE");
+    assert!(expired[0].message.descriptor.properties.is_empty());
+    assert_eq!(expired[0].message.descriptor.reply_to_queue, "shop:replies");
 }

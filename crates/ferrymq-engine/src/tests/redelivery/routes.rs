@@ -2,12 +2,13 @@
 
 use ferrymq_deadletter::DeadLetterAction;
 use ferrymq_objects::{Enabled, Queue};
-use ferrymq_types::{Message, Properties, TransmissionHeader};
+use ferrymq_types::{Message, Properties, Timestamp, TransmissionHeader};
 
 use super::exact_undo::{PURGE, ask, operate, start_job, undo};
 use super::moves::{page, request};
 use super::service::{rule, wait};
 use super::*;
+use crate::tests::cluster::Bench;
 use crate::tests::harness::{channel_name, local, named, qmgr_name, remote};
 use crate::tests::sender::{MCA, open, take};
 use crate::{DeadLetterRequest, Edited, MoveTo, Put};
@@ -362,5 +363,26 @@ fn regression_a_dead_letter_from_elsewhere_is_retried_only_if_marked_and_unambig
                 assert_eq!(w.depth("QM2"), 1);
             }
         }
+    }
+}
+
+#[test]
+fn regression_a_retry_does_not_reach_a_member_that_took_the_origins_name_later() {
+    // The members were created at 1 s.
+    for (failed_at, reason, moved) in [
+        (500, ReasonCode::Q_FULL, 0),
+        (500, ReasonCode::UNKNOWN_REMOTE_Q_MGR, 1),
+        (1_000, ReasonCode::Q_FULL, 1),
+    ] {
+        let mut bench = Bench::new();
+        bench.define("QM1", ferrymq_objects::ObjectKind::LocalQueue, "DLQ", &[]);
+        let mut dead = put("DLQ", "payment");
+        dead.descriptor.add_hop();
+        let (descriptor, at) = (&mut dead.descriptor, Timestamp::from_millis(failed_at));
+        dead.header =
+            DeadLetterHeader::wrap(descriptor, &dead.header, reason, "Q", "QM2", "IN", at);
+        bench.w.put(dead);
+        let retried = page(&mut bench.w, request("DLQ", MoveTo::Origin));
+        assert_eq!((retried.matched, retried.moved), (1, moved));
     }
 }

@@ -11,7 +11,7 @@ use crate::tests::harness::{channel_name, qmgr_name};
 use crate::{ClientRequest, DeadLetterRequest, MoveTo, REMOVED_QUEUE, SenderClaim};
 
 /// The receiver `IN` and no authority records: only an administrator may put.
-fn guarded(command_version: u32) -> World {
+pub(super) fn guarded(command_version: u32) -> World {
     let mut bench = Bench::new();
     bench.define("QM1", ObjectKind::ReceiverChannel, "IN", &[]);
     let mut w = World::new();

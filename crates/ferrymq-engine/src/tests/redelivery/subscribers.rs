@@ -1,6 +1,6 @@
 //! The dead letters of subscriptions: their persistence, their queues and their retries.
 
-use ferrymq_deadletter::DeadLetterAction;
+use ferrymq_deadletter::{DeadLetterAction, PoisonAction};
 use ferrymq_objects::Queue;
 use ferrymq_types::Subscriber;
 
@@ -12,7 +12,7 @@ use super::*;
 use crate::tests::harness::local;
 use crate::{ClientRequest, JmsSubscription, MoveTo, Object, Put, TopicName};
 
-const TOPIC: &str = "prices.eu";
+pub(super) const TOPIC: &str = "prices.eu";
 const OF_TOPIC: &str = "DLQ.TOPIC.prices.eu";
 
 fn topic(string: &str) -> TopicName {
@@ -23,7 +23,7 @@ fn topic(string: &str) -> TopicName {
 }
 
 /// Subscribes as `billing:sub`, and returns the managed queue.
-fn subscribe(w: &mut World, string: &str, durable: bool) -> String {
+pub(super) fn subscribe(w: &mut World, string: &str, durable: bool) -> String {
     let wanted = JmsSubscription {
         name: Some("billing:sub".into()),
         topic: topic(string),
@@ -38,7 +38,7 @@ fn subscribe(w: &mut World, string: &str, durable: bool) -> String {
     }
 }
 
-fn publication(text: &str) -> Put {
+pub(super) fn publication(text: &str) -> Put {
     Put {
         object: Object::Topic(topic(TOPIC)),
         ..put("A", text)
@@ -46,7 +46,7 @@ fn publication(text: &str) -> Put {
 }
 
 /// A world without a cache, in which a subscriber has failed on `x`; and the managed queue.
-fn failed(durable: bool) -> (World, String) {
+pub(super) fn failed(durable: bool) -> (World, String) {
     let mut w = World::without_cache();
     policy(&mut w, "SYSTEM.TOPIC.>", |p| {
         p.max_failures = times(1);
@@ -99,7 +99,7 @@ fn a_dead_letter_that_the_journal_has_no_room_for_is_stored_later() {
     fail_once(&mut w, &queue, 2);
     w.disconnect(C1);
     wait(&mut w, SECOND);
-    assert_eq!((w.depth(OF_TOPIC), w.rows.bodies.len()), (2, 1));
+    assert_eq!((w.depth(OF_TOPIC), w.rows.bodies.len()), (1, 1));
     w.engine.set_retry_room(u64::MAX);
     wait(&mut w, SECOND);
     w.crash();
@@ -142,7 +142,43 @@ fn a_rule_retries_to_a_non_durable_subscriber_and_keeps_the_poison_message() {
     fail_once(&mut w, &queue, 2);
     wait(&mut w, SECOND);
     w.crash();
-    assert_eq!(w.browse_texts("TOPIC.prices.eu;POISON"), ["x"]);
+    assert_eq!(w.browse_texts("SYSTEM.TOPIC.prices.eu;POISON"), ["x"]);
+}
+
+#[test]
+fn a_retried_publication_that_fails_again_is_stored_again() {
+    let (mut w, queue) = failed(false);
+    assert_eq!(page(&mut w, request(OF_TOPIC, MoveTo::Origin)).moved, 1);
+    fail_once(&mut w, &queue, 2);
+    w.crash();
+    assert_eq!(w.browse_texts(OF_TOPIC), ["x"]);
+}
+
+#[test]
+fn a_fault_does_not_take_a_dead_letter_out_of_the_store() {
+    let (mut w, _) = failed(false);
+    rule(&mut w, "R", |r| {
+        r.terms.action = DeadLetterAction::Retry;
+        (r.terms.cycles_max, r.terms.poison_action) = (0, PoisonAction::Fault);
+    });
+    wait(&mut w, SECOND);
+    w.crash();
+    assert_eq!(w.browse_texts(OF_TOPIC), ["x"]);
+}
+
+#[test]
+fn a_subscription_does_not_share_the_poison_queue_of_a_queue() {
+    let (mut w, queue) = failed(false);
+    w.alter(|qmgr| {
+        let namesake = local(40, "SYSTEM.TOPIC.prices.eu");
+        qmgr.queues
+            .insert(namesake.base.name.clone(), Queue::Local(namesake));
+    });
+    rule(&mut w, "R", |r| {
+        (r.terms.action, r.terms.cycles_max) = (DeadLetterAction::Retry, 0);
+    });
+    wait(&mut w, SECOND);
+    assert_eq!(w.browse_texts(&format!("{queue};POISON")), ["x"]);
 }
 
 #[test]

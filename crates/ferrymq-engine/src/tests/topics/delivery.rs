@@ -118,3 +118,25 @@ fn copies_for_one_queue_count_together_in_its_depth() {
     b.publish("a", "x");
     assert_eq!((b.world.depth("Q1"), b.world.depth("DLQ")), (2, 1));
 }
+
+#[test]
+fn regression_a_durable_subscription_does_not_deliver_to_another_name_with_the_same_hash() {
+    let [own, other] = SAME_HASH;
+    let mut b = Bench::new();
+    b.definitions.command_version = Command::VERSION;
+    b.define(ObjectKind::LocalQueue, own, &[]);
+    b.subscribe(Subscribe {
+        attributes: attributes(&[("TOPICSTR", "a"), ("DEST", own)]),
+        name: "S".into(),
+        durable: true,
+        ..to("a")
+    });
+    b.world.crash();
+    b.delete(ObjectKind::LocalQueue, own);
+    b.define(ObjectKind::LocalQueue, other, &[]);
+    b.publish("a", "x");
+    assert_eq!(b.world.depth(other), 0);
+    let dead = b.world.browse("DLQ");
+    let origin = dead[0].message.dead_letter().unwrap().queue_name();
+    assert_eq!(origin.unwrap().as_str(), own);
+}

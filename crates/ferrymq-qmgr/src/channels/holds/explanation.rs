@@ -4,12 +4,13 @@
 
 use std::time::Duration;
 
-use ferrymq_channel::{ChannelState, Event};
+use ferrymq_channel::ChannelState;
+use ferrymq_engine::CHANNEL_TRIGGER_WAIT;
 use ferrymq_mqsc::{Hold, HoldCause};
-use ferrymq_objects::{Enabled, LocalQueue, SenderChannel};
-use ferrymq_types::{MessageId, QueueManagerName, QueueName, ReasonCode};
+use ferrymq_objects::{Enabled, LocalQueue, SenderChannel, TriggerType};
+use ferrymq_types::{MessageId, Priority, QueueManagerName, QueueName, ReasonCode};
 
-use super::StoppedBy;
+use super::stop::{Fault, StoppedBy};
 
 /// How long a trigger or a requester may take to start an inactive channel.
 pub(super) const START_GRACE: Duration = Duration::from_secs(10);
@@ -23,7 +24,7 @@ pub(super) struct Sender<'a> {
     /// `INACTIVE`, `RUNNING`, `RETRYING` or `STOPPED`.
     pub(super) state: ChannelState,
     pub(super) stopped_by: Option<StoppedBy>,
-    pub(super) error: Option<&'a Event>,
+    pub(super) error: Option<&'a Fault>,
     pub(super) reason: Option<ReasonCode>,
     pub(super) blocker: Option<MessageId>,
     /// A queue with room for the blocking message.
@@ -38,7 +39,7 @@ impl Sender<'_> {
         let mut hold = match (self.blocker, self.error) {
             (Some(id), _) => self.blocked(id),
             _ if self.state == ChannelState::Running => return None,
-            (None, Some(error @ Event::SequenceError { .. })) => self.mismatched(error),
+            (None, Some(error)) if error.is_mismatch => self.mismatched(error),
             (None, _) => self.not_running()?,
         };
         let (qmgr, name) = (self.qmgr, &self.definition.base.name);
@@ -76,11 +77,11 @@ impl Sender<'_> {
         hold
     }
 
-    fn mismatched(&self, error: &Event) -> Hold {
+    fn mismatched(&self, error: &Fault) -> Hold {
         let (name, queue) = (&self.definition.base.name, &self.queue.base.name);
         let text = format!(
-            "failed with {}: {error}. The channel then sends every message on {queue}, even if the partner already has it",
-            error.id()
+            "failed with {}. The channel then sends every message on {queue}, even if the partner already has it",
+            error.text
         );
         let steps = [
             (self.state != ChannelState::Stopped)
@@ -107,7 +108,7 @@ impl Sender<'_> {
             ),
             (ChannelState::Stopped, None) => (
                 HoldCause::Stop,
-                "was already stopped when its queue manager started. If an error stopped it, a start shows that error again",
+                "was stopped before its queue manager started, and no error is recorded",
             ),
             (ChannelState::Inactive, _) if self.unattended_for? < self.start_grace() => {
                 return None;
@@ -124,7 +125,7 @@ impl Sender<'_> {
         };
         let error = self
             .error
-            .map(|error| format!(". Last error: {}: {error}", error.id()));
+            .map(|error| format!(". Last error: {}", error.text));
         Some(Hold::new(
             cause,
             format!("{text}{}", error.unwrap_or_default()),
@@ -132,7 +133,11 @@ impl Sender<'_> {
     }
 
     fn start_grace(&self) -> Duration {
-        if self.queue.trigger || !self.can_connect() {
+        let has_threshold = self.queue.trigger_type == TriggerType::Depth
+            || self.queue.trigger_message_priority > Priority::default();
+        if self.queue.trigger && has_threshold {
+            CHANNEL_TRIGGER_WAIT + START_GRACE
+        } else if self.queue.trigger || !self.can_connect() {
             START_GRACE
         } else {
             Duration::ZERO
@@ -143,7 +148,7 @@ impl Sender<'_> {
         if !self.can_connect() {
             "has no CONNAME, and waits for its requester. Start the requester at the partner"
         } else if self.queue.trigger {
-            "is inactive, and its trigger has not started it. Check INITQ, TRIGDATA, TRIGTYPE, TRIGDPTH and TRIGMPRI of its transmission queue"
+            "is inactive, and its trigger has not started it. Check INITQ, TRIGDATA and TRIGTYPE of its transmission queue"
         } else {
             "is inactive, and its transmission queue has no trigger"
         }

@@ -162,7 +162,11 @@ impl ChannelInitiator {
             Some(_) => return Err(ChannelCommandError::WrongType(channel)),
             None => return Err(ChannelCommandError::NotFound(channel)),
         };
-        self.ask(request).await
+        self.ask(request).await?;
+        if objects.sender(name).is_some() {
+            self.dialer.partners.release(name);
+        }
+        Ok(())
     }
 
     /// `RESOLVE CHANNEL`, of a sender.

@@ -132,7 +132,11 @@ pub(super) async fn describe(
 
 /// A dead letter does not expire. A retry gives it the tenths of a second that it had left when it failed, if it had any.
 fn expiry_after_retry(descriptor: &MessageDescriptor, died: Timestamp) -> Option<u32> {
-    let tenths = descriptor.expires_at?.since(died).as_millis().div_ceil(100);
+    let tenths = descriptor
+        .expiry_at_failure()?
+        .since(died)
+        .as_millis()
+        .div_ceil(100);
     (tenths > 0).then(|| u32::try_from(tenths).unwrap_or(u32::MAX))
 }
 

@@ -18,6 +18,7 @@ use tonic::Status;
 use tracing::info;
 
 use super::{PlacementService, not_proposed};
+use crate::channels::SYNC_QUEUE;
 use crate::error::call_error_with;
 use crate::ids;
 use crate::queue_managers::LocalQueueManager;
@@ -34,13 +35,14 @@ const ASKED_AT_ONCE: usize = 16;
 const LISTED_MAX: usize = 10;
 
 /// Queues on which a queue manager reports about itself, or keeps messages that an operator has purged.
-const EXPENDABLE: [&str; 6] = [
+const EXPENDABLE: [&str; 7] = [
     CHANNEL_EVENT_QUEUE,
     CHANNEL_INITIATION_QUEUE,
     PERFORMANCE_EVENT_QUEUE,
     QUEUE_MANAGER_EVENT_QUEUE,
     REMOVED_QUEUE,
     STATISTICS_QUEUE,
+    SYNC_QUEUE,
 ];
 
 /// Something that a deletion would lose or cut off.

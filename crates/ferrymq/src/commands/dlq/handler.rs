@@ -10,7 +10,7 @@ use ferrymq_client::admin_wire::{
 };
 use ferrymq_conversion::text_file::Syntax;
 use ferrymq_deadletter::{HandlerAction, HandlerTable, Subject, TABLE_LENGTH_MAX, Target, Wait};
-use ferrymq_message::Message;
+use ferrymq_message::{Message, origin_text};
 use ferrymq_types::{
     ApplicationType, MessageDescriptor, MessageId, MessageType, Persistence, QueueName, ReasonCode,
 };
@@ -156,6 +156,8 @@ struct HandledDocument<'a> {
     message_id: String,
     origin_queue: &'a str,
     origin_qmgr: &'a str,
+    origin_topic: Option<&'a str>,
+    origin_subscription: Option<&'a str>,
     mqrc: u32,
     /// The line of the rule.
     rule: usize,
@@ -174,6 +176,8 @@ struct Dead {
     position: u64,
     queue: String,
     queue_manager: String,
+    topic: Option<String>,
+    subscription: Option<String>,
     reason: u32,
     cause: String,
     format: String,
@@ -304,6 +308,8 @@ impl Handler {
             message_id: dead.identity.id.to_string(),
             origin_queue: &dead.queue,
             origin_qmgr: &dead.queue_manager,
+            origin_topic: dead.topic.as_deref(),
+            origin_subscription: dead.subscription.as_deref(),
             mqrc: dead.reason,
             rule: rule.line,
             action,
@@ -323,7 +329,13 @@ impl Handler {
             None => action.to_owned(),
             Some(reason) => format!("{action} is refused: {reason}"),
         };
-        let (id, queue, line) = (&document.message_id, &dead.queue, rule.line);
+        let queue = origin_text(
+            &dead.queue,
+            document.origin_topic,
+            document.origin_subscription,
+        )
+        .replace(char::is_control, "?");
+        let (id, line) = (&document.message_id, rule.line);
         output.line(&format!("{id}\t{queue}\tline {line}\t{said}"))?;
         output.flush()
     }
@@ -423,6 +435,8 @@ impl Dead {
             queue,
             queue_manager,
             reason,
+            topic: message.origin_topic,
+            subscription: message.origin_subscription,
             cause: death.cause,
             format,
             descriptor: MessageDescriptor {

@@ -310,7 +310,7 @@ pub(super) fn summary(last: &MoveMessagesResponse, verb: &str, dry_run: bool) ->
     };
     let to = match last.targets.as_slice() {
         [] => String::new(),
-        [one] => format!(" to {}", one.queue),
+        [one] => format!(" to {}", ferrymq_message::queue_text(&one.queue)),
         several => format!(" to {} queues", several.len()),
     };
     format!(

@@ -1,0 +1,224 @@
+//! Carries the causes of stops and the counts of fast messages to the queue manager's next run (docs/adr/0020).
+//!
+//! No running channel waits for a write. Counts are saved only at a clean stop, and removed at the next start.
+
+mod record;
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use ferrymq_channel::{ChannelState, SenderMca};
+use ferrymq_engine::Failure;
+use ferrymq_types::{ChannelName, QueueManagerId};
+use tokio::sync::Notify;
+use tracing::{info, warn};
+
+use crate::channels::fast_counts::FastCounts;
+use crate::channels::{Shown, Status as _};
+use crate::engine_thread::handle::Connection;
+pub(crate) use record::SYNC_QUEUE;
+use record::{Count, Record, Sent};
+
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+
+/// How long a start waits for the removal of the saved counts.
+const START_WAIT_MAX: Duration = Duration::from_secs(10);
+
+/// How often a clean stop checks whether the channels have ended.
+const END_POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+#[derive(Debug)]
+struct Senders {
+    /// Those that have ended for a shutdown stay here.
+    machines: BTreeMap<ChannelName, Arc<Shown<SenderMca>>>,
+    /// The entries of the previous run that no machine has taken.
+    inherited: Record,
+}
+
+#[derive(Debug)]
+pub(super) struct SavedState {
+    connection: Connection,
+    senders: Mutex<Senders>,
+    receivers: FastCounts,
+    /// `None` after a write that failed.
+    stored: tokio::sync::Mutex<Option<Record>>,
+    changed: Notify,
+    is_closed: AtomicBool,
+}
+
+fn has_ended(sender: &Shown<SenderMca>) -> bool {
+    matches!(
+        sender.state(),
+        ChannelState::Inactive | ChannelState::Stopped
+    )
+}
+
+impl SavedState {
+    pub(super) async fn load(connection: Connection) -> Self {
+        let (mut inherited, _) = Record::load(&connection).await;
+        let running = inherited.without_counts();
+        // Counts that stay stored would be outdated after a crash, so they are used only once they are removed.
+        let is_stored = running == inherited || {
+            let store = tokio::time::timeout(START_WAIT_MAX, running.store(&connection));
+            matches!(store.await, Ok(Ok(())))
+        };
+        if !is_stored {
+            inherited.clone_from(&running);
+        }
+        let receivers =
+            FastCounts::new(inherited.receivers.iter().flat_map(|(channel, counts)| {
+                counts.iter().filter_map(move |(sender, count)| {
+                    let key = (
+                        ChannelName::new(channel).ok()?,
+                        QueueManagerId::from_hex(sender)?,
+                    );
+                    Some((key, count.get()))
+                })
+            }));
+        Self {
+            connection,
+            receivers,
+            stored: tokio::sync::Mutex::new(is_stored.then_some(running)),
+            senders: Mutex::new(Senders {
+                machines: BTreeMap::new(),
+                inherited,
+            }),
+            changed: Notify::new(),
+            is_closed: AtomicBool::new(false),
+        }
+    }
+
+    fn senders(&self) -> MutexGuard<'_, Senders> {
+        self.senders.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) const fn receivers(&self) -> &FastCounts {
+        &self.receivers
+    }
+
+    /// Gives a new sender its saved state, and follows it from now on.
+    pub(super) fn adopt(&self, sender: &Arc<Shown<SenderMca>>) {
+        let channel = sender.with(|it| it.config().channel.base.name.clone());
+        let mut senders = self.senders();
+        if let Some(stop) = senders.inherited.stops.remove(channel.as_str()) {
+            sender.locked().history.restore(stop);
+        }
+        match senders.inherited.senders.remove(channel.as_str()) {
+            Some(Sent::Unconfirmed { count, messages }) => {
+                sender.with(|it| it.continue_saved_count(count.get(), messages));
+            }
+            Some(Sent::Counting) => {
+                let qmgr = self.connection.queue_manager().name();
+                warn!(id = "FMQ9805W", qmgr = %qmgr, channel = %channel, "an unknown number of fast non-persistent messages may be lost: their count did not survive the queue manager's restart");
+            }
+            None => {}
+        }
+        senders.machines.insert(channel, Arc::clone(sender));
+    }
+
+    /// [`SenderMca::fast_perhaps_lost`]; 0 for other channel types.
+    pub(super) fn fast_perhaps_lost(&self, channel: &ChannelName) -> u64 {
+        let sender = self.senders().machines.get(channel).cloned();
+        sender.map_or(0, |sender| sender.with(|it| it.fast_perhaps_lost()))
+    }
+
+    /// Has the record written soon, if it differs.
+    pub(super) fn note_change(&self) {
+        self.changed.notify_one();
+    }
+
+    /// Writes the changes. It never returns.
+    pub(super) async fn keep_current(&self) {
+        loop {
+            if let Err(failure) = self.save().await {
+                self.report(&failure.reason);
+                while self.save().await.is_err() {
+                    tokio::time::sleep(RETRY_INTERVAL).await;
+                }
+            }
+            self.changed.notified().await;
+        }
+    }
+
+    /// Whether the counts are final, so that no conversation may begin.
+    pub(super) fn is_closed(&self) -> bool {
+        self.is_closed.load(Ordering::SeqCst)
+    }
+
+    /// Saves the counts, after all channels were told to end.
+    pub(super) async fn close(&self, limit: Duration) {
+        self.is_closed.store(true, Ordering::SeqCst);
+        let ended = async {
+            while !self.have_all_ended() {
+                tokio::time::sleep(END_POLL_INTERVAL).await;
+            }
+        };
+        // A channel that does not end is treated as in a crash.
+        drop(tokio::time::timeout(limit / 2, ended).await);
+        match tokio::time::timeout(limit, self.save()).await {
+            Ok(Ok(())) => {}
+            Ok(Err(failure)) => self.report(&failure.reason),
+            Err(elapsed) => self.report(&elapsed),
+        }
+    }
+
+    fn have_all_ended(&self) -> bool {
+        self.receivers.are_final() && self.senders().machines.values().all(|it| has_ended(it))
+    }
+
+    fn report(&self, cause: &dyn std::fmt::Display) {
+        let qmgr = self.connection.queue_manager().name();
+        info!(id = "FMQ9810I", qmgr = %qmgr, "the causes of channel stops and the counts of fast messages were not saved on {SYNC_QUEUE}: {cause}");
+    }
+
+    async fn save(&self) -> Result<(), Failure> {
+        let mut stored = self.stored.lock().await;
+        let record = self.current();
+        if stored.as_ref() != Some(&record) {
+            *stored = None;
+            Box::pin(record.store(&self.connection)).await?;
+            *stored = Some(record);
+        }
+        Ok(())
+    }
+
+    fn current(&self) -> Record {
+        let objects = self.connection.queue_manager().objects();
+        let (mut record, is_closed) = (Record::default(), self.is_closed());
+        let mut senders = self.senders();
+        senders
+            .machines
+            .retain(|name, _| objects.sender(name).is_some());
+        for (name, sender) in &senders.machines {
+            if sender.state() == ChannelState::Stopped {
+                record
+                    .stops
+                    .extend(sender.get().stop().map(|stop| (name.to_string(), stop)));
+            }
+            let sent = if is_closed && has_ended(sender) {
+                let (count, messages) =
+                    sender.with(|it| (Count::of(it.fast_count()), it.unconfirmed_fast()));
+                (messages > 0).then_some(Sent::Unconfirmed { count, messages })
+            } else {
+                sender
+                    .with(|it| it.carries_fast())
+                    .then_some(Sent::Counting)
+            };
+            record
+                .senders
+                .extend(sent.map(|sent| (name.to_string(), sent)));
+        }
+        drop(senders);
+        if is_closed {
+            for ((channel, sender), count) in self.receivers.final_counts() {
+                if count.received > 0 && objects.has_channel(&channel) {
+                    let counts = record.receivers.entry(channel.to_string()).or_default();
+                    counts.insert(sender.to_string(), Count::of(count));
+                }
+            }
+        }
+        record
+    }
+}

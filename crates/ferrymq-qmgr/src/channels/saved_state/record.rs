@@ -1,0 +1,162 @@
+//! The stored form of the channels' state: one persistent JSON message on the sync queue, or none if there is nothing to save.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use ferrymq_channel::FastCount;
+use ferrymq_engine::{
+    Browse, BrowseStep, Context, Failure, Get, ObjectName, Put, Reply, Request, Source,
+};
+use ferrymq_types::{
+    CorrelationId, Message, MessageDescriptor, Persistence, QueueName, ReasonCode,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::channels::holds::Stop;
+use crate::engine_thread::handle::{Connection, unexpected};
+
+pub(crate) const SYNC_QUEUE: &str = "SYSTEM.CHANNEL.SYNCQ";
+
+/// Names the format. Other messages on the queue are left alone.
+const MARK: CorrelationId = CorrelationId::new(*b"FERRYMQ CHANNEL STATE 01");
+
+/// All keys are channel names.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Record {
+    pub(super) stops: BTreeMap<String, Stop>,
+    pub(super) senders: BTreeMap<String, Sent>,
+    /// Then by the id of the sending queue manager.
+    pub(super) receivers: BTreeMap<String, BTreeMap<String, Count>>,
+}
+
+/// The fast messages of a sender.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Sent {
+    /// Their count is in memory, so a run that finds this follows a crash.
+    Counting,
+    Unconfirmed {
+        count: Count,
+        messages: u64,
+    },
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Count {
+    id: u64,
+    received: u64,
+    binds: u64,
+}
+
+impl Count {
+    pub(super) const fn of(count: FastCount) -> Self {
+        Self {
+            id: count.id,
+            received: count.received,
+            binds: count.binds,
+        }
+    }
+
+    pub(super) const fn get(self) -> FastCount {
+        FastCount::new(self.id, self.received, self.binds)
+    }
+}
+
+fn queue() -> QueueName {
+    QueueName::new(SYNC_QUEUE).expect("a constant that is a name")
+}
+
+impl Record {
+    /// As it is stored while the counts are in memory.
+    pub(super) fn without_counts(&self) -> Self {
+        Self {
+            stops: self.stops.clone(),
+            senders: self
+                .senders
+                .keys()
+                .map(|name| (name.clone(), Sent::Counting))
+                .collect(),
+            receivers: BTreeMap::new(),
+        }
+    }
+
+    /// The newest record, and the number of records. A crash in [`Record::store`] leaves two.
+    pub(super) async fn load(connection: &Connection) -> (Self, usize) {
+        let (mut newest, mut found) = (Self::default(), 0);
+        // A failed call would cause an event.
+        if !connection
+            .queue_manager()
+            .objects()
+            .queues
+            .contains_key(&queue())
+        {
+            return (newest, found);
+        }
+        let mut browse = Browse::of(BrowseStep::First(queue()));
+        browse.matching.correlation_id = Some(MARK);
+        while let Ok(Reply::Browsed(next)) = connection.ask(Request::Browse(browse.clone())).await {
+            newest = serde_json::from_slice(&next.message.body).unwrap_or_default();
+            found += 1;
+            browse.step = BrowseStep::After(queue(), next.cursor);
+        }
+        (newest, found)
+    }
+
+    /// Replaces the stored record. The outdated one is removed even if this one cannot be put.
+    pub(super) async fn store(&self, connection: &Connection) -> Result<(), Failure> {
+        if !connection
+            .queue_manager()
+            .objects()
+            .queues
+            .contains_key(&queue())
+        {
+            return Err(ReasonCode::UNKNOWN_OBJECT_NAME.into());
+        }
+        let (_, outdated) = Self::load(connection).await;
+        let put = self.put(connection).await;
+        for _ in 0..outdated {
+            let mut oldest = Get::of(Source::Queue(queue()));
+            oldest.matching.correlation_id = Some(MARK);
+            connection.ask(Request::Get(oldest)).await?;
+        }
+        put
+    }
+
+    async fn put(&self, connection: &Connection) -> Result<(), Failure> {
+        if *self == Self::default() {
+            return Ok(());
+        }
+        let message = Message {
+            descriptor: MessageDescriptor {
+                correlation_id: MARK,
+                persistence: Persistence::Persistent,
+                ..MessageDescriptor::default()
+            },
+            header: Bytes::new(),
+            body: serde_json::to_vec(self).map_err(|_| unexpected())?.into(),
+        };
+        let put = Box::new(Put {
+            context: Context::Default,
+            ..Put::passing_on(&message, ObjectName::local(queue()))
+        });
+        connection.ask(Request::Put(put)).await.map(drop)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_format_stays_readable() {
+        let count = serde_json::json!({"id": 1, "received": 2, "binds": 3});
+        let fault = serde_json::json!({"text": "t", "is_mismatch": false, "reason": 2085, "queued": [7, vec![1; 24]]});
+        let stored = serde_json::json!({
+            "stops": {"A": {"by": "Retries", "fault": fault}},
+            "senders": {"A": "Counting", "B": {"Unconfirmed": {"count": count, "messages": 4}}},
+            "receivers": {"C": {"01": count}},
+        });
+        let record: Record = serde_json::from_value(stored.clone()).unwrap();
+        assert_eq!(serde_json::to_value(record).unwrap(), stored);
+    }
+}
