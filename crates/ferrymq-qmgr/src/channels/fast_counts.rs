@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use ferrymq_channel::{Bind, FastCount, ReceiverMca};
-use ferrymq_types::{ChannelName, QueueManagerId};
+use ferrymq_types::{ChannelName, QueueManagerId, QueueManagerName};
+use tracing::warn;
 
 use crate::channels::Shown;
 
@@ -74,4 +75,15 @@ impl FastCounts {
             .filter_map(|(key, it)| Some((key.clone(), it.final_count()?)))
             .collect()
     }
+}
+
+/// Logs fast messages whose counts the two ends could not compare.
+pub(super) fn warn_of_doubt(
+    qmgr: &QueueManagerName,
+    channel: &ChannelName,
+    count: Option<u64>,
+    cause: &str,
+) {
+    let number = count.map_or("an unknown number of ", |_| "");
+    warn!(id = "FMQ9805W", qmgr = %qmgr, channel = %channel, count, "{number}fast non-persistent messages may be lost: {cause}");
 }

@@ -124,6 +124,15 @@ impl CurrentDirectory {
     }
 }
 
+pub(super) fn warn_of_namesake(
+    qmgr: &QueueManagerName,
+    channel: &ChannelName,
+    partner: &QueueManagerName,
+    text: &str,
+) {
+    warn!(id = "FMQ9819W", qmgr = %qmgr, channel = %channel, partner = %partner, "{text}");
+}
+
 impl Dialer {
     /// Remembers a channel's partner, and returns whether it is a queue manager of this cluster. Logs a warning if it only has the name of one.
     pub(super) fn check_partner_name(
@@ -136,12 +145,12 @@ impl Dialer {
         self.partners.note(channel, is_sender, partner.clone(), id);
         let ours = self.host.id_of(partner);
         if ours.is_some_and(|ours| ours != id) {
-            warn!(
-                id = "FMQ9819W", qmgr = %self.handle.name(), channel = %channel, partner = %partner,
+            let text = format!(
                 "the partner is named {partner}, but is not this cluster's {partner}: unless that name leads to it, replies and reports for it \
                  need a queue manager alias {}; see `ferrymq rc 2087`",
                 partner.qualified(id)
             );
+            warn_of_namesake(self.handle.name(), channel, partner, &text);
         }
         ours == Some(id)
     }

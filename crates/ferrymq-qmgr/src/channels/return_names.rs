@@ -15,10 +15,9 @@ use ferrymq_types::{
     ChannelName, DeadLetterHeader, Message, MessageDescriptor, QueueManagerId, QueueManagerName,
     QueueName,
 };
-use tracing::warn;
 
 use super::directory::{Directory, Meaning};
-use super::partner_name::CurrentDirectory;
+use super::partner_name::{CurrentDirectory, warn_of_namesake};
 use crate::schema::channel::v1 as pb;
 
 /// Names that are stated for one message, and names that one conversation warns about.
@@ -221,11 +220,16 @@ impl Translator {
             && self.warned.insert(qualified.clone())
         {
             let route = directory.transmission_queue_to(self.sender_id);
-            warn!(
-                id = "FMQ9819W", qmgr = %directory.queue_manager(), channel = %self.channel, partner = %self.sender,
+            let text = format!(
                 "the partner's {name} is called {qualified} here, because {name} may lead to another queue manager; replies, reports and retries \
                  for it need an alias with the transmission queue to the partner: {}",
                 qualified.alias_command(route.map_or("...", QueueName::as_str))
+            );
+            warn_of_namesake(
+                directory.queue_manager(),
+                &self.channel,
+                &self.sender,
+                &text,
             );
         }
         Some(qualified)

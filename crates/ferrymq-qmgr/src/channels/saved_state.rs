@@ -13,9 +13,9 @@ use ferrymq_channel::{ChannelState, SenderMca};
 use ferrymq_engine::Failure;
 use ferrymq_types::{ChannelName, QueueManagerId};
 use tokio::sync::Notify;
-use tracing::{info, warn};
+use tracing::info;
 
-use crate::channels::fast_counts::FastCounts;
+use crate::channels::fast_counts::{FastCounts, warn_of_doubt};
 use crate::channels::{Shown, Status as _};
 use crate::engine_thread::handle::Connection;
 pub(crate) use record::SYNC_QUEUE;
@@ -111,7 +111,8 @@ impl SavedState {
             }
             Some(Sent::Counting) => {
                 let qmgr = self.connection.queue_manager().name();
-                warn!(id = "FMQ9805W", qmgr = %qmgr, channel = %channel, "an unknown number of fast non-persistent messages may be lost: their count did not survive the queue manager's restart");
+                let cause = "their count did not survive the queue manager's restart";
+                warn_of_doubt(qmgr, &channel, None, cause);
             }
             None => {}
         }

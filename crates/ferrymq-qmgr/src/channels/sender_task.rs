@@ -21,7 +21,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
-use tracing::{error, warn};
+use tracing::error;
 
 use crate::channel_tls;
 use crate::channels::late_settlements::{LateSettlements, Requests};
@@ -429,7 +429,7 @@ impl Running {
         if count > 0 {
             let channel = self.task.machine.get().mca.channel;
             let qmgr = self.task.connection.queue_manager().name();
-            warn!(id = "FMQ9805W", qmgr = %qmgr, channel = %channel, count, "fast non-persistent messages may be lost: {cause}");
+            super::fast_counts::warn_of_doubt(qmgr, &channel, Some(count), cause);
         }
     }
 
