@@ -43,7 +43,9 @@ async fn regression_neither_a_channel_nor_a_retry_reaches_another_name_with_the_
     let retry = "dlq retry DLQ --all --yes";
     assert!(!nodes.run_line(2, retry).status.success());
 
-    nodes.define(2, &format!("DELETE QLOCAL('{other}')")).await;
+    // The queue is in use until the node has ended the getter's session.
+    let delete = format!("DELETE QLOCAL('{other}')");
+    eventually(async || nodes.mqsc(2, 2, &delete).await).await;
     nodes.define(2, &format!("DEFINE QLOCAL('{wanted}')")).await;
     run(2, retry);
     let got = app(2, &format!("get {wanted} -o ndjson"));
