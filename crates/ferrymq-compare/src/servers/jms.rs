@@ -68,7 +68,11 @@ fn artemis(site: &Site) -> Result<(u16, Vec<Process>)> {
     );
     let mut create = launcher.command([site.installation(Name::Artemis).join("bin/artemis")]);
     run(create.args(arguments.split(' ')), "")?;
-    let config = fs::read_to_string(launcher.directory().join("broker/etc/broker.xml"))?;
+    let path = launcher.directory().join("broker/etc/broker.xml");
+    let config = fs::read_to_string(&path)?;
+    // On a disk that is over 90 % full, Artemis would block its producers for ever.
+    let config = config.replace("<max-disk-usage>90<", "<max-disk-usage>-1<");
+    fs::write(&path, &config)?;
     if !config.contains("<journal-type>ASYNCIO") {
         println!("Artemis uses its NIO journal. Install libaio to measure its default journal.");
     }
