@@ -64,6 +64,7 @@ impl Engine {
         queue_admin_handler!(self).delete_dynamic(&mut step, queue, &who);
         let whole = Some((Box::new(row_of(&message, entry.body)), message));
         move_handler!(self).leaving_fetched(&mut step, failure.place, failure.why, whole);
+        self.queues.discard_facts();
         self.bodies.spill_over(&mut step);
         self.queues.entry(queue, sequence).is_none()
     }

@@ -49,6 +49,14 @@ impl Queues {
         while self.next_woken().is_some() {}
     }
 
+    /// After a stop there is nobody to serve. The next run checks the triggers.
+    pub(crate) fn discard_facts(&mut self) {
+        self.discard_woken();
+        self.arrivals.clear();
+        self.trigger_checks.clear();
+        self.browse_again.clear();
+    }
+
     /// Drops the offers of this queue that come next.
     pub(crate) fn discard_offers(&mut self, queue: ObjectId) {
         while self
