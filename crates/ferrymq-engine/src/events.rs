@@ -4,13 +4,12 @@
 //! - The index lists the queues whose triggers put a message, not those that start a channel.
 //! - A drop count covers the events since the event queue last accepted one.
 
-use std::collections::BTreeMap;
-
 use ferrymq_objects::{LocalQueue, Queue, QueueManager};
 use ferrymq_types::{ObjectId, QueueName};
 
 use crate::catalog::{Catalog, initiated_by};
 use crate::queues::{Cause, Queues};
+use crate::work::BTreeMap;
 
 #[derive(Debug, Default)]
 pub(crate) struct Events {

@@ -36,6 +36,7 @@ mod routes;
 mod tests;
 mod topics;
 mod transactions;
+mod work;
 
 pub use api::{Availability, HomeUse, Listed, Listing, StateCounts};
 pub use api::{
@@ -69,3 +70,5 @@ pub use topics::{
     TEMPORARY_TOPIC_PREFIX, hears_cluster, is_temporary_topic, jms_subscription_name,
     lacks_receiver, spans_cluster,
 };
+#[doc(hidden)]
+pub use work::count_work;

@@ -7,6 +7,8 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
 
+use crate::work::{counted, touch};
+
 /// Items of a chunk at most. Larger ones make the tree of chunks smaller and an insertion in the middle dearer.
 const CHUNK_ITEMS: usize = 128;
 
@@ -47,6 +49,7 @@ impl<K: Ord + Copy, V> Ordered<K, V> {
 
     /// Where the chunk is that holds `key` if any does. Most of what is asked for is at one of the ends.
     fn side_of(&self, key: K) -> Option<Side> {
+        touch(1);
         let (first, chunk) = self.chunks.first_key_value()?;
         if key < *first {
             return None;
@@ -122,11 +125,11 @@ impl<K: Ord + Copy, V> Ordered<K, V> {
             Bound::Excluded(key) => chunk.partition_point(|(k, _)| *k <= key),
             Bound::Unbounded => 0,
         };
-        chunks.flat_map(move |(_, chunk)| chunk.range(skip(chunk)..).map(|(k, v)| (*k, v)))
+        chunks.flat_map(move |(_, chunk)| counted(chunk.range(skip(chunk)..)).map(|(k, v)| (*k, v)))
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (K, &V)> {
-        self.chunks.values().flatten().map(|(k, v)| (*k, v))
+        self.chunks.values().flat_map(counted).map(|(k, v)| (*k, v))
     }
 
     /// The items after one key, up to and including another.
@@ -137,16 +140,19 @@ impl<K: Ord + Copy, V> Ordered<K, V> {
         chunks.flat_map(move |(_, chunk)| {
             let end = chunk.partition_point(|(k, _)| *k <= last);
             let start = chunk.partition_point(|(k, _)| *k <= after).min(end);
-            chunk.range(start..end).map(|(k, v)| (*k, v))
+            counted(chunk.range(start..end)).map(|(k, v)| (*k, v))
         })
     }
 
     pub(crate) fn keys(&self) -> impl Iterator<Item = K> {
-        self.chunks.values().flatten().map(|(key, _)| *key)
+        self.chunks.values().flat_map(counted).map(|(key, _)| *key)
     }
 
     pub(crate) fn values(&self) -> impl Iterator<Item = &V> {
-        self.chunks.values().flatten().map(|(_, value)| value)
+        self.chunks
+            .values()
+            .flat_map(counted)
+            .map(|(_, value)| value)
     }
 
     /// Adds an item; gives back the one that was there under the same key.
@@ -255,6 +261,7 @@ impl<K: Ord + Copy, V> Ordered<K, V> {
     pub(crate) fn pop_first(&mut self) -> Option<(K, V)> {
         let mut first = self.chunks.first_entry()?;
         let item = first.get_mut().pop_front()?;
+        touch(1);
         let empty = first.get().is_empty();
         self.len = self.len.saturating_sub(1);
         if empty && self.chunks.len() > 1 {
@@ -264,7 +271,7 @@ impl<K: Ord + Copy, V> Ordered<K, V> {
     }
 
     pub(crate) fn into_iter(self) -> impl Iterator<Item = (K, V)> {
-        self.chunks.into_values().flatten()
+        self.chunks.into_values().flat_map(counted)
     }
 }
 

@@ -136,6 +136,7 @@ const RUNTIME_ORDER: &[&str] = &[
 
 const ENGINE_ORDER: &[&str] = &[
     // Shared types.
+    "work",
     "ordered",
     "limits",
     "api",

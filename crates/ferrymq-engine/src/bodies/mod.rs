@@ -10,7 +10,6 @@ mod pool;
 mod shared;
 mod spill;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ferrymq_types::{
@@ -20,6 +19,7 @@ use ferrymq_types::{
 use crate::api::State;
 use crate::entry::{Entry, row_of};
 use crate::limits::{CACHED_BACKLOG_BYTES, Limits};
+use crate::work::BTreeMap;
 use memory::Memory;
 use shared::Shared;
 use spill::Spill;

@@ -1,12 +1,12 @@
 //! Messages in memory and the bytes that they take. The copies of a publication have one buffer, which counts once.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ferrymq_types::{Message, Sequence, Timestamp};
 
 use super::memory::memory_bytes;
 use crate::ordered::Ordered;
+use crate::work::{BTreeMap, BTreeSet};
 
 /// The address and length of a body. It is only looked up, so no decision depends on the address itself.
 pub(super) type Buffer = (usize, usize);

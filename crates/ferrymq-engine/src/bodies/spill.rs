@@ -5,7 +5,6 @@
 //! and wanted before it. A message stays in memory until it is known to be written. One that is on the disk is fetched and read
 //! ahead as a persistent one; it is known by being in memory nowhere that counts.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ferrymq_types::{Message, Persistence, ReasonCode, Sequence, Timestamp};
@@ -14,6 +13,7 @@ use super::Bodies;
 use super::memory::memory_bytes;
 use crate::api::{Effect, Step};
 use crate::limits::SPILL_RETRY_INTERVAL;
+use crate::work::{BTreeMap, BTreeSet};
 
 /// What is on its way to the disk, and what is to leave it.
 #[derive(Debug, Default)]

@@ -10,7 +10,6 @@ mod homes;
 mod presentation;
 mod private;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ferrymq_objects::{
@@ -23,6 +22,7 @@ use ferrymq_types::{
 use crate::api::Failure;
 use crate::entry::ROW_BYTES;
 use crate::limits::Limits;
+use crate::work::{BTreeMap, BTreeSet};
 use dynamic::Dynamic;
 use private::Owners;
 
@@ -48,7 +48,7 @@ pub(crate) struct Catalog {
     dynamic: BTreeMap<ObjectId, Dynamic>,
     owners: Owners,
     /// The names of dynamic queues whose MQ names may also stand for other names.
-    long_names: Arc<BTreeSet<QueueName>>,
+    long_names: Arc<std::collections::BTreeSet<QueueName>>,
     /// Queues that messages are moved to when they cannot be delivered.
     off_queues: BTreeSet<QueueName>,
     /// Whether the redelivery policies changed since the queues were given theirs.
@@ -78,7 +78,7 @@ impl Catalog {
         &self.qmgr
     }
 
-    pub(crate) const fn long_names(&self) -> &Arc<BTreeSet<QueueName>> {
+    pub(crate) const fn long_names(&self) -> &Arc<std::collections::BTreeSet<QueueName>> {
         &self.long_names
     }
 

@@ -1,12 +1,11 @@
 //! The owners of JMS temporary queues and subscription queues, and the rules for the names of temporary queues.
 
-use std::collections::BTreeMap;
-
 use ferrymq_objects::{AmqpChannel, Channel};
 use ferrymq_types::{ObjectId, QueueManagerName, QueueName, ReasonCode, TemporaryName};
 
 use super::Catalog;
 use crate::api::{ConnectionId, Failure, ObjectName};
+use crate::work::BTreeMap;
 
 /// The default prefix of a native application's dynamic queue.
 const NATIVE_PREFIX: &str = "AMQ.";

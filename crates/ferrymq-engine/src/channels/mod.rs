@@ -11,13 +11,12 @@ mod operator;
 mod receiver;
 mod sender;
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use ferrymq_types::{Change, ChannelName, Position, QueueManagerId, Standing};
 
 use crate::api::{ConnectionId, Reply, Step};
 use crate::journal::Journal;
 use crate::routes::Routes;
+use crate::work::{BTreeMap, BTreeSet};
 use receiver::Receiver;
 use sender::Sender;
 

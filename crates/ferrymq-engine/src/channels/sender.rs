@@ -1,6 +1,5 @@
 //! The state of a sender channel.
 
-use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use ferrymq_types::{
@@ -14,6 +13,7 @@ use crate::catalog::Catalog;
 use crate::journal::Journal;
 use crate::queues::Queues;
 use crate::routes::Routes;
+use crate::work::{BTreeSet, VecDeque};
 
 /// Answers whose fast messages are remembered, so that one that cannot be sent can still be dead-lettered or accounted for.
 const FAST_REMEMBERED: usize = 2;

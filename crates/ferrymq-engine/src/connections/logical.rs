@@ -7,8 +7,6 @@
 //!
 //! Source: IBM MQ, "Options (MQLONG)" of MQPMO and MQGMO, "MQBACK", "Physical order on a queue".
 
-use std::collections::BTreeSet;
-
 use ferrymq_types::{
     CorrelationId, MESSAGE_SEQUENCE_NUMBER_MAX, Persistence, QueueName, ReasonCode, UnitOfWorkId,
 };
@@ -22,6 +20,7 @@ use crate::catalog::Catalog;
 use crate::entry::{Entry, Member};
 use crate::journal::Journal;
 use crate::queues::Wanted;
+use crate::work::BTreeSet;
 
 /// A message's place in a group that is under way.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

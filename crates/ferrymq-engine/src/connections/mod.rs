@@ -10,12 +10,11 @@ mod handles;
 mod logical;
 mod ownership;
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use ferrymq_types::ObjectId;
 
 use crate::api::{ConnectionId, HandleId};
 use crate::journal::Producer;
+use crate::work::{BTreeMap, BTreeSet};
 use handles::Handle;
 
 pub(crate) use context::{MessageContext, check_open};

@@ -1,6 +1,5 @@
 //! Queues with dead messages that operators are to look at.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ferrymq_deadletter::{Sample, Watch};
@@ -11,6 +10,7 @@ use crate::api::{Event, REMOVED_QUEUE, RaisedAlert, Reply, Step};
 use crate::catalog::Catalog;
 use crate::limits::ALERT_INTERVAL;
 use crate::queues::{Attended, QueueState, Queues};
+use crate::work::{BTreeMap, BTreeSet};
 
 /// Queues that are watched: those that something is wrong with, or was a moment ago.
 #[derive(Debug, Default)]

@@ -1,7 +1,5 @@
 //! Dead letters that are put with an MQDLH instead of being moved: by a channel, an application, or the queue manager itself.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
 use ferrymq_types::{
     AccountReason, ChannelName, DeadLetterHeader, Death, Message, MessageDescriptor,
@@ -11,6 +9,7 @@ use ferrymq_types::{
 use super::DeadLetters;
 use crate::catalog::Catalog;
 use crate::journal::{Detail, Note};
+use crate::work::BTreeMap;
 
 /// Message log entries for such dead letters. An entry is written once its put is committed.
 #[derive(Debug, Default)]

@@ -1,7 +1,5 @@
 //! The cause that an application last gave for a message that is still on its queue.
 
-use std::collections::BTreeMap;
-
 use ferrymq_types::{ObjectId, Rejection, Sequence};
 
 use super::DeadLetters;
@@ -9,6 +7,7 @@ use crate::api::{AttributedCause, ConnectionId};
 use crate::connections::Connections;
 use crate::limits::BACKOUT_THRESHOLD_REACHED;
 use crate::queues::{Failed, Queues};
+use crate::work::BTreeMap;
 
 /// Messages of one queue manager whose cause is remembered; the oldest message is forgotten first.
 const REMEMBERED_MAX: usize = 100_000;

@@ -1,6 +1,5 @@
 //! Restores delays, held messages and suspects from stored delivery counts.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ferrymq_types::{DeliveryCount, ObjectId, Sequence, Timestamp};
@@ -12,6 +11,7 @@ use crate::limits::BACKOUT_THRESHOLD_REACHED;
 use crate::queues::{Failed, Queues};
 use crate::topics::is_managed;
 use crate::transactions::DELIVERED_MARK;
+use crate::work::BTreeSet;
 
 impl DeadLetters {
     /// Holds the failed messages of managed queues before the queues of ended subscriptions are purged.

@@ -4,7 +4,6 @@
 //! noted with the time when it is due, in memory alone: it follows from the record of the message, so that nothing has to be stored. It
 //! is judged once more before it is done, by the rules of that time.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::Excluded;
 
 use ferrymq_deadletter::{Decision, Stage, Subject};
@@ -23,6 +22,7 @@ use crate::entry::Entry;
 use crate::limits::SELECTION_ROWS_MAX;
 use crate::ordered::Ordered;
 use crate::queues::{Attended, Attention, Queues};
+use crate::work::{BTreeMap, BTreeSet};
 
 /// What the services know.
 #[derive(Debug, Default)]

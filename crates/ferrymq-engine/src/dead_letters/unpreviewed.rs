@@ -4,11 +4,10 @@
 //! was locked at the preview, or that an undo has returned since, is given another such number as a mark. It then counts as a later
 //! arrival for every operation that began before. The marks are in memory only.
 
-use std::collections::BTreeMap;
-
 use ferrymq_types::Sequence;
 
 use super::DeadLetters;
+use crate::work::BTreeMap;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Absence {

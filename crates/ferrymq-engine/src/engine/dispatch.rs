@@ -522,7 +522,7 @@ impl Engine {
                 Ok((Position::ZERO, Reply::Done))
             }
             ClientRequest::UnscopedIds => {
-                let ids = ClientReply::UnscopedIds(self.journal.unscoped_outcomes());
+                let ids = ClientReply::UnscopedIds(self.journal.unscoped_outcomes().into_inner());
                 Ok((Position::ZERO, Reply::Client(ids)))
             }
             ClientRequest::RunAs {
@@ -570,7 +570,7 @@ impl Engine {
                 Ok((Position::ZERO, Reply::Done))
             }
             ClientRequest::Uncommitted => {
-                let counts = ClientReply::Uncommitted(self.transactions.uncommitted());
+                let counts = ClientReply::Uncommitted(self.transactions.uncommitted().into_inner());
                 Ok((Position::ZERO, Reply::Client(counts)))
             }
             ClientRequest::SetHomes(homes) => {
@@ -583,7 +583,7 @@ impl Engine {
                 Ok((Position::ZERO, Reply::Done))
             }
             ClientRequest::SetDeleted(names) => {
-                self.routes.set_deleted(names);
+                self.routes.set_deleted(names.into());
                 move_handler!(self).reroute_all(step);
                 Ok((Position::ZERO, Reply::Done))
             }
@@ -706,7 +706,9 @@ impl Engine {
             DeadLetterRequest::AffectedBy(proposed) => at_once(Answer::Depths(
                 self.queues.affected_by(&self.catalog, &proposed),
             )),
-            DeadLetterRequest::RuleHits => at_once(Answer::RuleHits(self.dead_letters.rule_hits())),
+            DeadLetterRequest::RuleHits => {
+                at_once(Answer::RuleHits(self.dead_letters.rule_hits().into_inner()))
+            }
             DeadLetterRequest::Resume { operation, after } => self
                 .journal
                 .resume_operation(step, connection, operation, after),

@@ -1,6 +1,5 @@
 //! From stored rows to an engine.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ferrymq_objects::QueueManager;
@@ -20,6 +19,7 @@ use crate::handlers::queue_admin::queue_admin_handler;
 use crate::handlers::subscriptions::subscription_handler;
 use crate::limits::Limits;
 use crate::queues::ChannelCause;
+use crate::work::BTreeSet;
 
 /// Builds an engine from the rows of a store, in any order and without bodies; a new queue manager has none.
 #[derive(Debug)]

@@ -75,7 +75,7 @@ impl Engine {
     }
 
     pub(super) fn move_counts(&self) -> (Position, Reply) {
-        let counts = ClientReply::MoveCounts(self.redistribution.counts(&self.queues));
+        let counts = ClientReply::MoveCounts(self.redistribution.counts(&self.queues).into_inner());
         (Position::ZERO, Reply::Client(counts))
     }
 

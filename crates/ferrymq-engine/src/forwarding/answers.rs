@@ -1,6 +1,5 @@
 //! Holds the answers to puts and commits until their messages have reached the home.
 
-use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound::Unbounded;
 use std::time::Duration;
 
@@ -13,6 +12,7 @@ use crate::api::{Effect, Failure, RequestId, Step, id_range};
 use crate::catalog::Catalog;
 use crate::queues::Queues;
 use crate::redistribution::transit::may_be_moving;
+use crate::work::{BTreeMap, VecDeque};
 
 /// How long an answer waits for the home. Then the call is in doubt.
 const CONFIRMATION_WAIT: Duration = Duration::from_secs(30);

@@ -11,7 +11,6 @@ mod answers;
 mod flushes;
 mod parking;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ferrymq_objects::Queue;
@@ -23,6 +22,7 @@ use crate::api::{ChannelHealth, ConnectionId, RequestId};
 use crate::catalog::Catalog;
 use crate::queues::Queues;
 use crate::routes::Routes;
+use crate::work::{BTreeMap, BTreeSet};
 use answers::Answers;
 use flushes::Flush;
 use parking::{Parking, Pause};

@@ -1,6 +1,5 @@
 //! Decides whether a put can reach its home now, and keeps those that wait for it.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -18,6 +17,7 @@ use crate::redistribution::Redistribution;
 use crate::routes::Routes;
 use crate::topics::is_managed;
 use crate::transactions::Transactions;
+use crate::work::{BTreeMap, BTreeSet, VecDeque};
 
 /// How long puts wait for a name that moves. Then they are refused until it has arrived.
 const PAUSE_WAIT: Duration = Duration::from_secs(25);

@@ -8,7 +8,6 @@
 //!
 //! Source: IBM MQ, "Options (MQLONG)" of MQGMO, "Browsing messages on a queue".
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ferrymq_types::{Message, MessageRow, Position, ReasonCode, Sequence, Timestamp};
@@ -25,6 +24,7 @@ use crate::handlers::readers::reader_handler;
 use crate::limits::MARKS_STEP_MAX;
 use crate::queues::{Queues, Wanted};
 use crate::requests::{Pending, PendingBrowse, Requests, Walk, Walked, report_walk, walk_on};
+use crate::work::BTreeSet;
 
 handler! {
     BrowseHandler, browse_handler! in browse;

@@ -1,6 +1,5 @@
 //! Sends the messages of an outbox, or of a queue that is handed over, to another member in the order of their puts.
 
-use std::collections::BTreeMap;
 use std::ops::Bound::Unbounded;
 use std::sync::Arc;
 
@@ -25,6 +24,7 @@ use crate::redistribution::{Redistribution, transit};
 use crate::requests::{FetchedFor, Requests, RowsFor};
 use crate::routes::Routes;
 use crate::topics::Topics;
+use crate::work::BTreeMap;
 
 handler! {
     ForwardHandler, forward_handler! in forward;
@@ -71,7 +71,7 @@ impl ForwardHandler<'_> {
         let read = read.filter(|_| self.queues.entry(queue, sequence).is_some());
         let rows = read.map(|(row, message)| {
             self.bodies.recall(sequence, &message);
-            Rows::from([(sequence, row)])
+            Rows::from_iter([(sequence, row)])
         });
         self.send(step, queue, rows);
     }

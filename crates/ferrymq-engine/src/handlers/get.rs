@@ -1,6 +1,5 @@
 //! Getting: find, lock, read, verify, remove.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ferrymq_types::{
@@ -31,6 +30,7 @@ use crate::redistribution::Redistribution;
 use crate::requests::{Pending, PendingGet, Requests, Walked, report_walk, walk_on};
 use crate::routes::Routes;
 use crate::transactions::Transactions;
+use crate::work::BTreeSet;
 
 handler! {
     GetHandler, get_handler! in get;

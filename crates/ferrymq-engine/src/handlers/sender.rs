@@ -1,7 +1,5 @@
 //! Starts and ends the run of a sender channel, and applies settled batches to its transmission queue.
 
-use std::collections::BTreeSet;
-
 use ferrymq_objects::{Channel, QueueManager};
 use ferrymq_types::{ChannelName, ObjectId, Position, QueueName, ReasonCode};
 
@@ -18,6 +16,7 @@ use crate::journal::Journal;
 use crate::queues::{Cause, ChannelCause, Queues, Watched};
 use crate::requests::{Pending, Requests, SenderGet};
 use crate::routes::Routes;
+use crate::work::BTreeSet;
 
 handler! {
     SenderHandler, sender_handler! in sender;

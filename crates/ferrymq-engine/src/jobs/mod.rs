@@ -10,7 +10,6 @@
 
 mod job;
 
-use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,6 +27,7 @@ use crate::catalog::Catalog;
 use crate::journal::Journal;
 use crate::limits::{JOB_GATE_WINDOW, JOB_PAUSE, JOBS_MAX, SELECTION_ROWS_MAX};
 use crate::queues::Queues;
+use crate::work::BTreeMap;
 use job::Job;
 
 /// The jobs of a queue manager.

@@ -1,6 +1,5 @@
 //! The account: what left a queue by another way than a committed get (invariant V2).
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use ferrymq_types::{
@@ -11,6 +10,7 @@ use super::Journal;
 use crate::api::{Event, LogCategory, REMOVED_QUEUE, Reply, Step};
 use crate::catalog::Catalog;
 use crate::limits::CHANGES_PER_WRITE_SET;
+use crate::work::{BTreeMap, BTreeSet, VecDeque};
 
 #[derive(Debug)]
 struct Accounted {
@@ -138,7 +138,8 @@ impl Account {
             .categories
             .entry(category(&accounted.entry))
             .or_default();
-        numbers.insert(numbers.partition_point(|other| *other < number), number);
+        let at = numbers.partition_point(|other| *other < number);
+        numbers.insert(at, number);
         if accounted.entry.detail == IMPORTED {
             self.imports.insert((accounted.entry.message_id, number));
         }

@@ -13,13 +13,12 @@ mod resumption;
 mod retention;
 mod spares;
 
-use std::collections::BTreeMap;
-
 use ferrymq_types::{BodyId, Change, Epoch, MessageId, Position, Sequence, WriteSet};
 
 use crate::api::{ConnectionId, Effect, Step};
 use crate::catalog::Catalog;
 use crate::limits::{COUNTER_BLOCK, Limits};
+use crate::work::BTreeMap;
 use ledger::Ledger;
 use message_log::Account;
 use outcomes::Outcomes;

@@ -1,6 +1,5 @@
 //! How units of work ended, and puts with a token: kept for a while, for whoever lost the answer (invariants A6, I1).
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
 use std::time::Duration;
 
@@ -10,6 +9,7 @@ use super::Journal;
 use super::retention::{Key, Producer, Retention};
 use crate::api::{ConnectionId, Reply, ScopedId, Step, id_range};
 use crate::limits::{CHANGES_PER_WRITE_SET, OUTCOME_KEPT, OUTCOME_SCAN_INTERVAL};
+use crate::work::{BTreeMap, BTreeSet};
 
 /// The row whose time is [`Outcomes::horizon`]. It is written only when outcomes are forgotten early or adopted.
 const HORIZON_ROW: UnitOfWorkId = UnitOfWorkId::new(*b"\0outcome horizon");

@@ -4,7 +4,6 @@
 //! the oldest of its busiest connection. Stored outcomes name no producer, so those of earlier runs are kept beside these.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use ferrymq_types::{Timestamp, UnitOfWorkId};
@@ -12,6 +11,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::api::ConnectionId;
 use crate::ordered::Ordered;
+use crate::work::{BTreeMap, BTreeSet};
 
 pub(super) type Key = (Timestamp, UnitOfWorkId);
 

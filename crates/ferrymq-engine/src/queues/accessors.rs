@@ -1,7 +1,5 @@
 //! The parts of a queue that other components may see. `QueueState` documents the fields.
 
-use std::collections::BTreeMap;
-
 use ferrymq_objects::{LocalQueue, Redelivery};
 use ferrymq_types::{ChannelName, ObjectId, Position, QueueName, Sequence};
 
@@ -11,6 +9,7 @@ use super::marks::Marks;
 use super::queue::QueueState;
 use super::suspects::Suspects;
 use super::waiters::Waiters;
+use crate::work::BTreeMap;
 
 impl QueueState {
     pub(crate) fn id(&self) -> ObjectId {

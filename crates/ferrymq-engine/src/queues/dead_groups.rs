@@ -4,7 +4,6 @@
 //! Causes that differ in their words make a group for each message. So a queue has a bounded number of groups: what comes when there
 //! are too many is counted with others of its origin and reason, whatever their causes.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::sync::Arc;
@@ -26,6 +25,7 @@ use crate::catalog::Catalog;
 use crate::entry::Entry;
 use crate::limits::{DEAD_GROUPS_MAX, SERVICE_ATTEMPTS_MAX};
 use crate::ordered::Ordered;
+use crate::work::{BTreeMap, BTreeSet};
 
 /// The cause of a message that was put on a dead-letter queue without a header.
 pub(crate) const HEADERLESS: &str = "no dead-letter header";

@@ -2,8 +2,6 @@
 //!
 //! The engine takes these facts before the step ends, and passes them to waiting requests, triggers and events.
 
-use std::collections::BTreeSet;
-
 use ferrymq_types::{ObjectId, Priority, Sequence, UnitOfWorkId};
 
 use super::Queues;
@@ -11,6 +9,7 @@ use super::performance::Watched;
 use super::trigger::Cause;
 use crate::api::RequestId;
 use crate::entry::Key;
+use crate::work::BTreeSet;
 
 /// A message that became available.
 #[derive(Debug, Clone, Copy)]

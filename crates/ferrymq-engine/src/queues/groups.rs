@@ -7,7 +7,6 @@
 //!
 //! Source: IBM MQ, "Message groups", "Logical and physical ordering", "Options (MQLONG)" of MQGMO.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use ferrymq_types::{CorrelationId, Sequence, Timestamp};
@@ -16,6 +15,7 @@ use super::criteria::Wanted;
 use super::ready_index::RestingMessages;
 use crate::entry::{Entry, Key, Member};
 use crate::ordered::Ordered;
+use crate::work::{BTreeMap, BTreeSet};
 
 /// A group of which there are messages. Numbered while there are, since its id is long.
 #[derive(Debug)]

@@ -1,6 +1,5 @@
 //! Finds and counts messages for operators. Every step is bounded, whatever the depth.
 
-use std::collections::BTreeSet;
 use std::ops::Bound::{Excluded, Unbounded};
 
 use ferrymq_types::{ObjectId, QueueName, Sequence};
@@ -11,6 +10,7 @@ use super::queue::{QueueState, merged};
 use crate::api::{Availability, Listed, Listing, MatchIds, State, StateCounts};
 use crate::entry::Entry;
 use crate::limits::SELECTION_ROWS_MAX;
+use crate::work::BTreeSet;
 
 /// Messages that one step of a listing examines.
 const EXAMINED_MAX: u64 = 4096;

@@ -6,14 +6,13 @@
 //!
 //! Source: IBM MQ, "Options (MQLONG)" of MQGMO and MQOO, "MsgMarkBrowseInterval".
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use ferrymq_types::{ObjectId, ReasonCode, Sequence, Timestamp};
 
 use super::Queues;
 use crate::api::{ConnectionId, HandleId, MarkOptions};
 use crate::catalog::Catalog;
 use crate::limits::{CHANGES_PER_WRITE_SET, MARKS_MAX};
+use crate::work::{BTreeMap, BTreeSet};
 
 /// The marks of one queue.
 #[derive(Debug, Default)]

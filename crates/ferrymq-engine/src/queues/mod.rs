@@ -37,12 +37,11 @@ mod suspects;
 mod trigger;
 mod waiters;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-
 use ferrymq_types::{ObjectId, Position, Sequence, Timestamp};
 
 use crate::entry::Entry;
 use crate::ordered::Ordered;
+use crate::work::{BTreeMap, BTreeSet, VecDeque};
 use facts::Arrival;
 use keys::KeyWork;
 use marks::Lapses;

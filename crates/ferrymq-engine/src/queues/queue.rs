@@ -1,6 +1,5 @@
 //! The messages of one queue, and which of them can be had in what order.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use ferrymq_objects::{DefinitionType, DeliverySequence, LocalQueue, Queue, Redelivery};
@@ -26,6 +25,7 @@ use super::waiters::Waiters;
 use crate::api::{Cursor, InputUse, RequestId, State};
 use crate::entry::{Entry, Key, Member};
 use crate::ordered::Ordered;
+use crate::work::{BTreeMap, BTreeSet};
 
 /// Messages that passed, since the queue manager started.
 #[derive(Debug, Clone, Copy, Default)]

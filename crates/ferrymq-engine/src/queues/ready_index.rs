@@ -5,7 +5,6 @@
 //! 16 more here, and 24 in the order of expiry; one that was backed out or moved 24. Nothing here looks at more than one chunk
 //! or two of [`Ordered`].
 
-use std::collections::BTreeSet;
 use std::ops::Bound;
 
 use ferrymq_types::{BodyId, MessageId, Persistence, Position, Priority, Sequence, Timestamp};
@@ -14,6 +13,7 @@ use super::criteria::Wanted;
 use crate::api::State;
 use crate::entry::{Entry, Key, hash_id, usual_body};
 use crate::ordered::Ordered;
+use crate::work::BTreeSet;
 
 /// Orders of delivery: one for each priority.
 const RANKS: usize = Priority::MAX.get() as usize + 1;

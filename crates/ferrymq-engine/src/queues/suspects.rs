@@ -1,11 +1,10 @@
 //! Messages with one attempt left that must be delivered alone.
 
-use std::collections::BTreeMap;
-
 use ferrymq_types::{ObjectId, Sequence, UnitOfWorkId};
 
 use super::Queues;
 use crate::catalog::Catalog;
+use crate::work::BTreeMap;
 
 /// The suspects of one queue.
 #[derive(Debug, Default)]

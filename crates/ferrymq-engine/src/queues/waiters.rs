@@ -1,10 +1,9 @@
 //! Who waits on a queue, in order of arrival, found by what they want.
 
-use std::collections::BTreeSet;
-
 use super::criteria::{Reach, Wanted};
 use crate::api::RequestId;
 use crate::entry::{Entry, hash_id};
+use crate::work::BTreeSet;
 
 /// What a waiting get or browse is filed under.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,7 +1,6 @@
 //! The presence of this member: which of its queues accept messages, how many, and for which consumers.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ferrymq_objects::{Enabled, Usage};
@@ -14,6 +13,7 @@ use crate::limits::{
     DRAINING_QUEUES_MAX, FULL_QUEUES_MAX, MOVE_HEADROOM, PRESENCE_FILTER_BYTES_MAX,
 };
 use crate::queues::{QueueState, Queues};
+use crate::work::{BTreeMap, BTreeSet};
 
 /// Bytes that a filter takes beside its selector, rounded up.
 const FILTER_BYTES: usize = 64;

@@ -2,7 +2,6 @@
 //!
 //! An open handle counts from its first get on, because only a get tells whether it takes any message or waits for one id.
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
@@ -15,6 +14,7 @@ use crate::connections::Connections;
 use crate::limits::{INTERESTS_MAX, MOVE_REST, POLLING_PERIOD, PRESENCE_INTERVAL};
 use crate::queues::{Reach, Wanted};
 use crate::requests::{PendingGet, Requests};
+use crate::work::BTreeMap;
 
 #[derive(Debug, Default)]
 pub(super) struct Demand {

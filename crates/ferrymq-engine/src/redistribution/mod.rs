@@ -22,7 +22,6 @@ mod sharing;
 mod split_groups;
 pub(crate) mod transit;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ferrymq_authority::is_own_queue_name;
@@ -34,6 +33,7 @@ use crate::catalog::Catalog;
 use crate::limits::{MOVE_REST, MOVE_WINDOW, PRESENCE_DELAY, PRESENCE_INTERVAL, SHARE_PATIENCE};
 use crate::queues::{QueueState, Queues, Woken};
 use crate::requests::PendingGet;
+use crate::work::{BTreeMap, BTreeSet};
 use announcement::Announcement;
 use demand::Demand;
 use pauses::Pauses;

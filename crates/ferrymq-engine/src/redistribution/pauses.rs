@@ -1,6 +1,5 @@
 //! Keeps messages on their member while an operator's command goes through the cluster, and tells it of those that moved anyway.
 
-use std::collections::BTreeMap;
 use std::ops::Bound::Excluded;
 
 use ferrymq_types::{ObjectId, Sequence, Timestamp};
@@ -9,6 +8,7 @@ use super::Redistribution;
 use super::sharing::is_within;
 use crate::limits::MOVE_PAUSE_MAX;
 use crate::queues::{QueueState, Queues};
+use crate::work::BTreeMap;
 
 #[derive(Debug, Default)]
 pub(super) struct Pauses {

@@ -1,7 +1,6 @@
 //! The other members: what they offer, whether their channels work, and which of them gets a message.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ferrymq_selector::QueuedFields;
@@ -17,6 +16,7 @@ use crate::limits::{
 };
 use crate::queues::{QueueState, Queues};
 use crate::routes::Routes;
+use crate::work::{BTreeMap, BTreeSet};
 
 #[derive(Debug, Default)]
 pub(super) struct Peers {

@@ -2,8 +2,6 @@
 //!
 //! Their messages wait in their buffers and form no backlog that could be shared later. So each new message is assigned at once.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use ferrymq_types::{ObjectId, QueueManagerName, Sequence, Timestamp};
 
 use super::sharing::is_within;
@@ -13,6 +11,7 @@ use crate::limits::{PRESENCE_INTERVAL, SLOW_WORK};
 use crate::queues::{QueueState, Queues};
 use crate::requests::PendingGet;
 use crate::transactions::Transactions;
+use crate::work::{BTreeMap, BTreeSet};
 
 /// The pace of a queue's consumers here, and the turns of the other members.
 #[derive(Debug, Default)]

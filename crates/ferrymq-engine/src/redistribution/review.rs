@@ -1,6 +1,5 @@
 //! Follows changes of definitions, consumers and channels, and decides which queues need a scan.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ferrymq_types::{ObjectId, QueueManagerName, Sequence, Timestamp};
@@ -18,6 +17,7 @@ use crate::queues::{Queues, Wanted};
 use crate::requests::{Pending, Requests};
 use crate::routes::Routes;
 use crate::transactions::Transactions;
+use crate::work::BTreeSet;
 
 /// Why the messages of a queue may have to be judged again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,6 +1,5 @@
 //! The search of a queue for messages that should move. A scan judges every message once, and again when something has changed.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
 
 use ferrymq_types::{MessageRow, ObjectId, Sequence, Timestamp};
@@ -10,6 +9,7 @@ use crate::api::MatchIds;
 use crate::entry::Key;
 use crate::limits::{INCOMPLETE_GROUP_WAIT, SELECTION_BEHIND_MAX};
 use crate::queues::{QueueState, Wanted};
+use crate::work::{BTreeMap, BTreeSet};
 
 #[derive(Debug, Default)]
 pub(super) struct Scans {

@@ -3,7 +3,6 @@
 //! A member announces which of its consumers are idle. One whose own consumers fall behind sends it as many messages for each
 //! consumer as remain here for each. An announcement outlasts short spells of work, so that steady traffic announces nothing.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ferrymq_types::{ObjectId, Sequence, Timestamp};
@@ -18,6 +17,7 @@ use crate::limits::{MOVE_REST, POLLING_PERIOD, SHARE_MAX, SHARE_PATIENCE, UNSETT
 use crate::queues::{QueueState, Queues, Wanted, Woken};
 use crate::requests::{Pending, Requests};
 use crate::transactions::Transactions;
+use crate::work::{BTreeMap, BTreeSet};
 
 #[derive(Debug, Default)]
 pub(super) struct Sharing {

@@ -1,7 +1,5 @@
 //! Message groups of which a consumer has taken a part. They will never be complete, so their rest moves without waiting for that.
 
-use std::collections::{BTreeMap, VecDeque};
-
 use ferrymq_types::{CorrelationId, ObjectId, Sequence};
 
 use super::Redistribution;
@@ -9,6 +7,7 @@ use crate::api::State;
 use crate::entry::Member;
 use crate::queues::QueueState;
 use crate::requests::PendingGet;
+use crate::work::{BTreeMap, VecDeque};
 
 /// An older group waits like any incomplete one.
 const REMEMBERED_MAX: usize = 4096;

@@ -1,13 +1,12 @@
 //! Reads from the store, and what each is for.
 
-use std::collections::BTreeMap;
-
 use ferrymq_types::{ObjectId, Sequence};
 
 use super::Requests;
 use super::pending::SenderGet;
 use crate::api::{Effect, FetchId, RequestId, Step};
 use crate::queues::Leaving;
+use crate::work::BTreeMap;
 
 /// Why rows are being read.
 #[derive(Debug)]

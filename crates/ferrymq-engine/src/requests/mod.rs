@@ -9,12 +9,11 @@ mod fetches;
 mod pending;
 mod selection;
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use ferrymq_types::{ObjectId, Timestamp};
 
 use crate::api::{ConnectionId, FetchId, HandleId, RequestId};
 use crate::queues::{Cause, Queues};
+use crate::work::{BTreeMap, BTreeSet};
 use fetches::Fetching;
 use selection::Parked;
 

@@ -1,6 +1,5 @@
 //! Requests that wait: for a message, for the store, or for both.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use ferrymq_types::{
@@ -15,6 +14,7 @@ use crate::api::{
 use crate::connections::{BrowseLock, BrowseMove};
 use crate::entry::Key;
 use crate::queues::{Holder, Wanted};
+use crate::work::{BTreeMap, BTreeSet, VecDeque};
 
 /// A request that is not answered yet.
 #[allow(

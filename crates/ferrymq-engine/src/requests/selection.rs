@@ -7,7 +7,6 @@
 //!
 //! Source: IBM MQ, "Selection behavior".
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ferrymq_selector::{QueuedFields, Selector};
@@ -27,6 +26,7 @@ use crate::limits::{
     SELECTIONS_MAX,
 };
 use crate::queues::{Queues, Reach, Wanted, Woken};
+use crate::work::{BTreeMap, BTreeSet};
 
 /// Where a get or a browse with a selector is.
 #[derive(Debug)]

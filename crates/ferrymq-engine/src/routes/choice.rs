@@ -8,12 +8,12 @@
 //! Source: IBM MQ, "The cluster workload management algorithm".
 
 use core::cmp::Reverse;
-use std::collections::BTreeMap;
 
 use ferrymq_objects::{ClusterTarget, Clusters, Enabled, Place};
 use ferrymq_types::{ChannelName, QueueName, ReasonCode};
 
 use crate::api::ChannelHealth;
+use crate::work::BTreeMap;
 
 /// Whose turn it is at each queue. Each place gains its weight at every turn, and who has most is next and gives all of them back: so
 /// messages are spread by weight and evenly, and nobody who was away is flooded with what he missed.

@@ -7,13 +7,12 @@
 mod channel_status;
 mod choice;
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use ferrymq_objects::{Clusters, Place, QueueManager, Resolution, Target};
 use ferrymq_types::{ChannelName, CorrelationId, ObjectId, QueueManagerName, ReasonCode, Standing};
 
 use crate::api::{ChannelHealth, Failure, ObjectName};
 use crate::entry::Key;
+use crate::work::{BTreeMap, BTreeSet};
 use channel_status::Stands;
 use choice::{Turns, choose};
 

@@ -776,7 +776,7 @@ impl World {
                 && let Some(q) = e.queues().get(p.queue)
                 && q.browsers().in_order().contains(id)
             {
-                let found = q.find(&p.wanted, p.after, &BTreeSet::new());
+                let found = q.find(&p.wanted, p.after, &Default::default());
                 assert_eq!(found, None, "a browse waits for what is there");
             }
         }

@@ -1,6 +1,6 @@
 //! The index of a queue against a naive model: a list of entries, searched from its start.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use ferrymq_objects::DeliverySequence;
@@ -14,6 +14,7 @@ use crate::MatchIds;
 use crate::api::State;
 use crate::entry::{Entry, Key, Member, hash_id};
 use crate::queues::{QueueState, Wanted};
+use crate::work::BTreeSet;
 
 /// xorshift64.
 struct Chance(u64);

@@ -3,11 +3,11 @@
 //! Patterns of whole levels are in a tree, a node for each level: from the root all nodes that the levels so far can lead to are
 //! followed together, so that several `#` cost no more than one. Patterns of characters are found by what they begin with.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use ferrymq_objects::WildcardSchema;
 use ferrymq_selector::LikePattern;
 use ferrymq_types::{ANY_LEVEL, ANY_LEVELS, topic_matches};
+
+use crate::work::{BTreeMap, BTreeSet};
 
 /// Escapes in the patterns that character patterns become.
 const ESCAPE: char = '\\';

@@ -19,7 +19,6 @@ mod promises;
 mod retained;
 mod subscription;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ferrymq_objects::{QueueManager, TopicAttributes, TopicTree};
@@ -31,6 +30,7 @@ use ferrymq_types::{
 use crate::api::{ConnectionId, HandleId, PublisherStatus, Reply, SubscriptionStatus, TopicStatus};
 use crate::catalog::Catalog;
 use crate::queues::Queues;
+use crate::work::{BTreeMap, BTreeSet};
 use matching::Matcher;
 use promises::Promises;
 use retained::Retained;

@@ -4,7 +4,6 @@
 //! that its member does want, and lapses after [`TERM`]. A member withdraws its promises, or waits for them to lapse, before it
 //! adds a subscription. So nothing is stored, and a member that is down or cut off gets every publication.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ferrymq_objects::{DefinitionType, KeptKind, Queue, QueueManager, SubscriptionTerms};
@@ -17,6 +16,7 @@ use super::Topics;
 use super::matching::TopicPattern;
 use crate::api::{ClientReply, ConnectionId, Reply, RequestId, Step, TopicReply};
 use crate::catalog::Catalog;
+use crate::work::{BTreeMap, BTreeSet};
 
 /// How long a promise binds its member, from when it is made.
 const TERM: Duration = Duration::from_secs(3);
@@ -114,7 +114,7 @@ impl Topics {
     /// Removes the members that have promised not to need a publication.
     pub(crate) fn keep_interested(
         &self,
-        members: &mut BTreeSet<&QueueManagerName>,
+        members: &mut std::collections::BTreeSet<&QueueManagerName>,
         topic: &str,
         is_retained: bool,
         now: Timestamp,

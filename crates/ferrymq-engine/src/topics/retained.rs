@@ -5,8 +5,6 @@
 //!
 //! Source: IBM MQ, "Retained publications", "MQSUBRQ".
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-
 use ferrymq_objects::{RETAINED_QUEUE, SubscriptionTerms};
 use ferrymq_types::{
     ObjectId, Properties, PropertyValue, QueueManagerName, ReasonCode, Sequence, Timestamp,
@@ -22,6 +20,7 @@ use crate::bodies::Bodies;
 use crate::catalog::Catalog;
 use crate::entry::Entry;
 use crate::queues::Queues;
+use crate::work::{BTreeMap, BTreeSet, VecDeque};
 
 /// Whether a retained publication was published as a persistent message.
 pub(crate) const PERSISTENCE_PROPERTY: &str = "mqps.Persistent";

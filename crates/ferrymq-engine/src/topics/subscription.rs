@@ -1,6 +1,5 @@
 //! A subscription, and the places where it is filed.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ferrymq_objects::{Attributes, KeptObject, SubscriptionTerms};
@@ -18,6 +17,7 @@ use crate::api::{ConnectionId, HandleId, ObjectName, Step};
 use crate::catalog::Catalog;
 use crate::journal::account_name;
 use crate::queues::Queues;
+use crate::work::BTreeSet;
 
 /// What a subscription is called that was given no name.
 pub(crate) const UNNAMED: &str = "SYSTEM.SUBSCRIPTION.";

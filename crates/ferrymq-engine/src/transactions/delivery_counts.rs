@@ -1,7 +1,5 @@
 //! Journals deliveries under syncpoint, so that a crash counts as an attempt (rule U14).
 
-use std::collections::BTreeMap;
-
 use ferrymq_types::{Change, DeliveryCount, ObjectId, Position, Sequence, UnitOfWorkId};
 
 use super::Transactions;
@@ -12,6 +10,7 @@ use crate::entry::Entry;
 use crate::journal::Journal;
 use crate::limits::DELIVERY_NOTE_DELAY;
 use crate::queues::Queues;
+use crate::work::BTreeMap;
 
 impl Transactions {
     /// Journals that a persistent message is shown under syncpoint: at once on a queue with a threshold, where the answer

@@ -6,8 +6,6 @@
 //!
 //! Suspects are kept in memory. After a restart, every message with one attempt left that was delivered before is one.
 
-use std::collections::BTreeMap;
-
 use ferrymq_types::{CorrelationId, DeliveryCount, ObjectId, Sequence, Timestamp, UnitOfWorkId};
 
 use super::Transactions;
@@ -16,6 +14,7 @@ use crate::api::{ConnectionId, Get, Source, State};
 use crate::catalog::Catalog;
 use crate::entry::Entry;
 use crate::queues::Queues;
+use crate::work::BTreeMap;
 
 /// Failures that do not count for a suspect that was delivered alone, when there is still another explanation. Bounded, so that a poison
 /// message leaves whatever its consumers do.

@@ -11,8 +11,6 @@ mod isolation;
 mod keys;
 mod unit;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-
 use ferrymq_types::{
     MessageId, MessageRow, ObjectId, Position, ReasonCode, Sequence, Timestamp, TopicString,
     UnitOfWorkId, UnitOfWorkOutcome,
@@ -24,6 +22,7 @@ use crate::connections::GroupMove;
 use crate::journal::{Journal, Note};
 use crate::limits::DELIVERY_NOTE_DELAY;
 use crate::queues::Queues;
+use crate::work::{BTreeMap, BTreeSet, VecDeque};
 use unit::{LockedMessage, UnitOfWork, bytes_of_gets, properties_of};
 
 pub(crate) use isolation::{DELIVERED_MARK, Seen, blame, evidence_of};

@@ -1,7 +1,5 @@
 //! Units of work: in memory until they are committed, then one write set.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use ferrymq_types::{MessageRow, ObjectId, Sequence, Timestamp, TopicString};
 
 use super::idle::Idleness;
@@ -11,6 +9,7 @@ use crate::api::{ConnectionId, Failure, HandleId};
 use crate::entry::{DELETE_BYTES, ROW_BYTES};
 use crate::journal::Note;
 use crate::ordered::Ordered;
+use crate::work::{BTreeMap, BTreeSet};
 
 /// A unit of work that is open.
 #[derive(Debug)]

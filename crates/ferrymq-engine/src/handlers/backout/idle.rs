@@ -1,7 +1,5 @@
 //! Backs out the units of work of applications that hang.
 
-use std::collections::BTreeSet;
-
 use ferrymq_types::{ObjectId, UnitOfWorkId};
 
 use super::BackoutHandler;
@@ -9,6 +7,7 @@ use crate::api::{AttributedCause, ConnectionId, Event, Step};
 use crate::handlers::readers::reader_handler;
 use crate::queues::Cause;
 use crate::requests::Pending;
+use crate::work::BTreeSet;
 
 impl BackoutHandler<'_> {
     /// Backs out what applications have left lying. What channels have open ends with their connections.

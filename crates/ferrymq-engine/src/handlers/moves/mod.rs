@@ -3,7 +3,6 @@
 mod expiry;
 mod reroute;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ferrymq_types::{
@@ -31,6 +30,7 @@ use crate::queues::{Failed, Leaving, Queues};
 use crate::requests::{FetchedFor, LeavingRead, Reader, Requests, RowsFor};
 use crate::routes::Routes;
 use crate::topics::Topics;
+use crate::work::BTreeMap;
 
 handler! {
     MoveHandler, move_handler! in moves;

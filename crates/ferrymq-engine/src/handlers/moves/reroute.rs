@@ -1,7 +1,5 @@
 //! Messages that wait for a channel in trouble and are bound to no queue manager: they go where somebody takes them.
 
-use std::collections::BTreeSet;
-
 use ferrymq_types::{ChannelName, ObjectId};
 
 use super::MoveHandler;
@@ -11,6 +9,7 @@ use crate::limits::SELECTION_ROWS_MAX;
 use crate::queues::{Leaving, Wanted};
 use crate::redistribution::transit::may_be_moving;
 use crate::routes::NOT_FIXED;
+use crate::work::BTreeSet;
 
 impl MoveHandler<'_> {
     /// A channel is in another condition.

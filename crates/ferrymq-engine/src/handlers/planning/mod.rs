@@ -12,7 +12,6 @@ mod schedule;
 mod subscriptions;
 mod undo;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -37,6 +36,7 @@ use crate::queues::{Failed, Known, Leaving, QueueState, Queues};
 use crate::requests::Requests;
 use crate::routes::Routes;
 use crate::topics::Topics;
+use crate::work::BTreeMap;
 
 pub(crate) use redrive::Moving;
 pub(crate) use republish::topic_of_origin;

@@ -140,7 +140,7 @@ impl PlanningHandler<'_> {
         let adds_retained = retain && (!order.dry_run || has_queue());
         let mut copies = Copies::due_at(moving.schedule(step.now, true));
         if order.dry_run {
-            copies.planned.clone_from(&plan.operation.reserved);
+            copies.planned = plan.operation.reserved.clone().into();
         }
         let mut handler = copy_handler!(self);
         handler

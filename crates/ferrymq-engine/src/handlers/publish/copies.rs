@@ -1,7 +1,6 @@
 //! The copies of a publication, one for each subscription: addressed and checked before any of them is put, so that it reaches all who must
 //! have it, or nobody.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ferrymq_objects::{
@@ -30,6 +29,7 @@ use crate::routes::Wish;
 use crate::topics::{
     PERSISTENCE_PROPERTY, Subscription, TOPIC_PROPERTY, VERSION_PROPERTY, is_managed,
 };
+use crate::work::BTreeMap;
 
 /// `USERDATA` of the subscription: `MQSubUserData`.
 const USER_DATA_PROPERTY: &str = "mqps.Sud";

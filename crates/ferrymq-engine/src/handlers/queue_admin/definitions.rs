@@ -1,6 +1,5 @@
 //! Definitions that change under the engine.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ferrymq_objects::{Queue, QueueManager};
@@ -11,6 +10,7 @@ use crate::api::Step;
 use crate::handlers::provisioning::provisioning_handler;
 use crate::handlers::readers::reader_handler;
 use crate::queues::Undefined;
+use crate::work::BTreeSet;
 
 impl QueueAdminHandler<'_> {
     /// As `adopt_definitions` and [`QueueAdminHandler::drop_queues`], for some queues: the cost of a definition does not grow with the

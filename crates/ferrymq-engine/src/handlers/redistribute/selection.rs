@@ -1,7 +1,5 @@
 //! Finds the messages that must move together, and reads what is not in memory. Nothing is locked meanwhile.
 
-use std::collections::BTreeSet;
-
 use ferrymq_types::{Sequence, Timestamp};
 
 use super::{Parcel, RedistributeHandler, Round};
@@ -11,6 +9,7 @@ use crate::limits::{MOVE_GROUP_MAX, SELECTION_ROWS_MAX};
 use crate::queues::Wanted;
 use crate::redistribution::{Found, Scan, Split};
 use crate::requests::{FetchedFor, RowsFor};
+use crate::work::BTreeSet;
 
 impl RedistributeHandler<'_> {
     /// The message with the rest of its group; `None` if it cannot move now.

@@ -7,7 +7,6 @@ mod import;
 mod jobs;
 mod service;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::Excluded;
 use std::sync::Arc;
 
@@ -38,6 +37,7 @@ use crate::queues::{HEADERLESS, QueueState, Queues, dump_item};
 use crate::requests::{Pending, PendingMove, Requests, RowsFor};
 use crate::routes::Routes;
 use crate::topics::Topics;
+use crate::work::{BTreeMap, BTreeSet};
 
 handler! {
     RedriveHandler, redrive_handler! in redrive;
@@ -144,8 +144,7 @@ impl MoveFilter {
             .filter(|_| is_removed)
             .map(|done| done.time);
         let time = removed.or(origin.died).unwrap_or(entry.put_time);
-        let is_there = |places: &BTreeSet<Sequence>| places.contains(&sequence);
-        self.places.as_ref().is_none_or(is_there)
+        self.places.as_ref().is_none_or(|it| it.contains(&sequence))
             && self.message_id.is_none_or(|id| id == d.message_id)
             && self.correlation_id.is_none_or(|id| id == d.correlation_id)
             && self

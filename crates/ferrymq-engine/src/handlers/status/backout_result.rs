@@ -1,6 +1,5 @@
 //! What a backout did with each message, read from the state before and after it.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ferrymq_types::{ObjectId, Sequence, UnitOfWorkId};
@@ -10,6 +9,7 @@ use crate::api::{
     AttributedCause, BackoutAction, BackoutResult, ClientReply, Effect, Event, Reply, State, Step,
 };
 use crate::entry::Entry;
+use crate::work::BTreeMap;
 
 /// Results in one reply, which must fit in a frame.
 const RESULTS_MAX: usize = 1_000;

@@ -1,7 +1,5 @@
 //! Subscriptions that are there without an application's asking: those that commands define, and durable ones after a restart.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use ferrymq_objects::{KeptObject, Queue, QueueManager};
 use ferrymq_types::{CorrelationId, ObjectId, QueueName, ReasonCode, Timestamp};
 
@@ -9,6 +7,7 @@ use super::SubscriptionHandler;
 use crate::api::Step;
 use crate::handlers::queue_admin::queue_admin_handler;
 use crate::topics::{Origin, Subscription, is_managed};
+use crate::work::{BTreeMap, BTreeSet};
 
 /// What is remembered of a subscription that a command defined.
 struct Known {

@@ -1,6 +1,5 @@
 //! Delivers and clears retained publications.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ferrymq_objects::UseDlq;
@@ -17,6 +16,7 @@ use crate::handlers::publish::{
 };
 use crate::requests::{Pending, PendingRetained, Recipient};
 use crate::topics::{PERSISTENCE_PROPERTY, TOPIC_PROPERTY, TopicHandle, version_of};
+use crate::work::BTreeMap;
 
 impl SubscriptionHandler<'_> {
     /// `CLEAR TOPICSTR`: 2437 if the topic has none.

@@ -2,7 +2,6 @@
 
 mod undeliverable;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ferrymq_types::{ChannelName, Message, Position, ReasonCode, Sequence};
@@ -26,6 +25,7 @@ use crate::redistribution::transit;
 use crate::requests::{Chosen, Pending, Requests, SenderGet};
 use crate::routes::Routes;
 use crate::topics::Topics;
+use crate::work::BTreeSet;
 
 handler! {
     TransmitHandler, transmit_handler! in transmit;

@@ -1,10 +1,9 @@
 //! The messages of one key that wait, oldest first.
 
-use std::collections::VecDeque;
-
 use ferrymq_types::Sequence;
 
 use crate::ordered::Ordered;
+use crate::work::VecDeque;
 
 /// Bounds what a change in the middle moves.
 const SHORT_MAX: usize = 512;
@@ -64,7 +63,8 @@ impl Rest {
     fn shrink(&mut self) {
         match self {
             Self::Short(list) if list.len().max(4) < list.capacity() / 4 => {
-                list.shrink_to(list.capacity() / 2);
+                let half = list.capacity() / 2;
+                list.shrink_to(half);
             }
             Self::Long(map) if map.len() < SHORT_MAX / 4 => {
                 *self = Self::Short(map.keys().collect())

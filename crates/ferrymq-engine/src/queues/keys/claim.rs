@@ -1,8 +1,8 @@
 //! The locked messages of one key, and their holder.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use ferrymq_types::{Sequence, UnitOfWorkId};
+
+use crate::work::{BTreeMap, BTreeSet};
 
 /// When a holder may get a further message of a key that it holds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

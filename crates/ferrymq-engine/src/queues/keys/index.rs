@@ -1,7 +1,5 @@
 //! The messages of one queue that have a key, and which of them gets may take.
 
-use std::collections::{BTreeSet, VecDeque};
-
 use ferrymq_types::{ObjectId, Position, Priority, Sequence, UnitOfWorkId};
 
 use super::backlog::Backlog;
@@ -16,6 +14,7 @@ use crate::ordered::Ordered;
 use crate::queues::criteria::{Reach, Wanted};
 use crate::queues::facts::Woken;
 use crate::queues::ready_index::RestingMessages;
+use crate::work::{BTreeSet, VecDeque};
 
 #[derive(Debug, Default)]
 struct KeyState {
@@ -279,7 +278,8 @@ impl KeyIndex {
     }
 
     pub(super) fn await_key_of(&mut self, sequence: Sequence) {
-        self.awaited.extend(self.slot_of(sequence));
+        let slot = self.slot_of(sequence);
+        self.awaited.extend(slot);
     }
 
     /// Whether only a get by id may take this message.

@@ -16,8 +16,6 @@ mod scan;
 mod sessions;
 mod table;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-
 use ferrymq_objects::LocalQueue;
 use ferrymq_types::{
     MessageDescriptor, ObjectId, Position, QueueName, Sequence, Timestamp, UnitOfWorkId,
@@ -28,6 +26,7 @@ use super::facts::Woken;
 use super::ready_index::RestingMessages;
 use super::{QueueState, Queues};
 use crate::entry::Key;
+use crate::work::{BTreeMap, BTreeSet, VecDeque};
 use hash::KeyHash;
 use scan::Scan;
 use sessions::CHECK_INTERVAL;

@@ -1,12 +1,12 @@
 //! The next message of each key that is not blocked, in the order of delivery.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
 use ferrymq_types::{Sequence, UnitOfWorkId};
 
 use super::table::Slot;
 use crate::entry::Key;
+use crate::work::{BTreeMap, BTreeSet};
 
 /// The next message of a key, while a get may take it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -5,13 +5,13 @@
 //! - `CLIENT_ACKNOWLEDGE` may wait for more messages before it acknowledges any. A consumer that settles nothing for a second is
 //!   reported to its listener, which can find out whether it waits or works.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ferrymq_types::UnitOfWorkId;
 
 use super::claim::Holder;
 use super::hash::KeyHash;
+use crate::work::BTreeMap;
 
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 

@@ -1,8 +1,7 @@
 //! The state of each key, at a slot that its messages refer to. Only a put has to search for the key.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::hash::KeyHash;
+use crate::work::{BTreeMap, BTreeSet};
 
 /// Valid until its key is removed. It is then reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
