@@ -77,13 +77,20 @@ def pika_put(run, clock):
                 channel.basic_publish("", run.queue, BODY, properties, mandatory=True)
 
 
+def handle_batch(batch):
+    for message in batch.messages:
+        assert len(message.data) == len(BODY)
+    return len(batch.messages)
+
+
 def ferrymq_consume(run, clock):
     with ferrymq.connect(url=run.url) as connection:
         deliveries = connection.consume(run.queue, prefetch=PREFETCH)
+        left = run.messages
         with clock:
-            for _, delivery in zip(range(run.messages), deliveries, strict=False):
-                with delivery:
-                    assert len(delivery.message.data) == len(BODY)
+            while left:
+                with deliveries.receive_batch() as batch:
+                    left -= handle_batch(batch)
 
 
 def pika_consume(run, clock):
@@ -141,7 +148,13 @@ async def aio_consume(run, clock):
         connection.consume(run.queue, prefetch=PREFETCH, max_open=PREFETCH) as deliveries,
     ):
         with clock:
-            await handle_all(run, deliveries, handle)
+            if run.tasks > 1:
+                await handle_all(run, deliveries, handle)
+                return
+            left = run.messages
+            while left:
+                async with await deliveries.receive_batch() as batch:
+                    left -= handle_batch(batch)
 
 
 async def aio_pika_consume(run, clock):

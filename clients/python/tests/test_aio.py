@@ -11,7 +11,7 @@ from ferrymq import aio
 
 
 @pytest.mark.parametrize(
-    "name", ["Connection", "Transaction", "Delivery", "Subscription", "Queue", "Requester"]
+    "name", ["Connection", "Transaction", "Delivery", "Batch", "Subscription", "Queue", "Requester"]
 )
 def test_both_interfaces_have_the_same_methods_and_arguments(name):
     def methods(module):

@@ -2,7 +2,7 @@
 
 from ._job import time_limit
 from .connection import Connection, connect
-from .consumer import Consumer, Delivery, Subscription
+from .consumer import Batch, Consumer, Delivery, Subscription
 from .errors import (
     BackedOutError,
     CcdtError,
@@ -21,6 +21,7 @@ from .transaction import Backout, Transaction
 __all__ = [
     "BackedOutError",
     "Backout",
+    "Batch",
     "CcdtError",
     "ConnectError",
     "Connection",

@@ -196,6 +196,16 @@ class BaseDelivery(BaseTransaction):
             super().__del__()
 
 
+class BaseBatch(BaseTransaction):
+    _messages: list[Message]
+
+    @property
+    def messages(self) -> list[Message]:
+        """One or more, in delivery order."""
+        self._target.unseen = False
+        return self._messages
+
+
 class BaseConsumer:
     _link: BaseDriver
     _feed: Feed
@@ -214,12 +224,19 @@ class BaseConsumer:
         self._feed = Feed(self._link.core, queue, owned, prefetch, max_open, convert)
 
     def _receive(
-        self, timeout: float | None, *, iterating: bool = False, loop: bool = False
+        self,
+        timeout: float | None,
+        *,
+        iterating: bool = False,
+        loop: bool = False,
+        batch: bool = False,
     ) -> Call[Received | None]:
         feed = self._feed
         scopes = (feed.calls, feed.queue.calls)
         return Call(
-            lambda: feed.receive(timeout, iterating=iterating, loop=loop), scopes, feed.undo
+            lambda: feed.receive(timeout, iterating=iterating, loop=loop, batch=batch),
+            scopes,
+            feed.undo,
         )
 
     def _unsubscribe(self, subscription: SubscriptionHandle) -> Call[None]:

@@ -1,9 +1,10 @@
-"""A consumer: hands out messages, each in a unit of work of its own."""
+"""A consumer: hands out messages or batches, each in a unit of work of its own."""
 
 from __future__ import annotations
 
 import contextlib
 from collections import deque
+from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from ._handles import Handle, received
@@ -24,7 +25,7 @@ _PLAIN_STREAMS_MAX = 128
 
 class Received(NamedTuple):
     unit: Unit
-    message: Message
+    messages: list[Message]
 
 
 def _closed_error() -> MQError:
@@ -57,7 +58,10 @@ class Feed:
         self._max_open = max_open
         self._request = get_request(convert)
         self._stream: _Stream | None = None
-        self._open: set[Unit] = set()
+        self._open = 0
+        """Messages that were handed out, and whose units of work have not ended."""
+        self._units: set[Unit] = set()
+        """Keeps those alive: the session refers to them only weakly."""
         self._room: Future[None] = Future()
         self._receiving = 0
         self._dropped: list[Unit] = []
@@ -73,7 +77,7 @@ class Feed:
         self._link.register(self)
 
     async def receive(
-        self, timeout: float | None, *, iterating: bool, loop: bool
+        self, timeout: float | None, *, iterating: bool, loop: bool, batch: bool
     ) -> Received | None:
         """Return None only if the queue had no message for `timeout`, or once closed."""
         Deadline(timeout)
@@ -82,7 +86,7 @@ class Feed:
             await self._wait_for_room(Deadline(None if iterating else timeout))
             self._receiving += 1
             try:
-                return await self._receive(timeout)
+                return await self._receive(timeout, batch)
             finally:
                 self._receiving -= 1
                 self._make_room()
@@ -152,17 +156,17 @@ class Feed:
             await wait(closing := self._owned.close())
             closing.result()
 
-    async def _receive(self, timeout: float | None) -> Received | None:
+    async def _receive(self, timeout: float | None, batch: bool) -> Received | None:
         await self._link.settle()
         while not self._stopped:
             # The idle timeout of a unit of work returns prefetched messages to the queue.
             with contextlib.suppress(BackedOutError):
-                return await self._link.run(lambda on: self._next(on, timeout), patient=True)
+                return await self._link.run(lambda on: self._next(on, timeout, batch), patient=True)
             self.give_back()
         return None
 
     async def _wait_for_room(self, deadline: Deadline) -> None:
-        while self._max_open and len(self._open) + self._receiving >= self._max_open:
+        while self._max_open and self._open + self._receiving >= self._max_open:
             self._link.check_open()
             if self._stopped or not deadline.remaining():
                 text = f"max_open ({self._max_open}) deliveries are open; end one first"
@@ -176,7 +180,7 @@ class Feed:
         if self._orphaned and not self._open:
             self.close()
 
-    async def _next(self, session: Session, timeout: float | None) -> Received | None:
+    async def _next(self, session: Session, timeout: float | None, batch: bool) -> Received | None:
         handle = await self.queue.number(session)
         # Time without a session does not count.
         deadline = Deadline(timeout)
@@ -184,20 +188,21 @@ class Feed:
         has_room = session.consumers < _PLAIN_STREAMS_MAX
         streams = has_room or self._prefetch > 1 or session.crowded or self._stream
         if streams and (stream := await self._prefetched(session, handle, deadline)):
-            unit, delivery = stream.show_next()
+            unit, deliveries = stream.show_next(batch)
             with unit.discarded_on_error():
                 # A message that has failed before is isolated before the application sees it.
-                if not stream.is_confirmed or delivery.message.descriptor.backout_count:
+                has_failed = any(it.message.descriptor.backout_count for it in deliveries)
+                if has_failed or not stream.is_confirmed:
                     await unit.begun()
                 elif not self._open:
                     # The application may block an event loop before it would send the report.
                     session.flush()
-                return self._hand_out(unit, delivery)
+                return self._hand_out(unit, deliveries)
         # Only a get can tell that there is no message.
         unit = Unit(self._link, session, unseen=True)
         with unit.discarded_on_error():
             if taken := await unit.take(pb.GetCall(get=self._request, handle=handle), deadline):
-                return self._hand_out(unit, taken)
+                return self._hand_out(unit, [taken])
         unit.discard()
         return None
 
@@ -207,7 +212,7 @@ class Feed:
         """Return the stream once it has a message. At the deadline, end it and return None."""
         credit = self._prefetch
         if self._max_open:
-            credit = min(credit, self._max_open - len(self._open))
+            credit = min(credit, self._max_open - self._open)
         while True:
             if self._stream and self._stream.session is not session:
                 self._stream = None
@@ -233,17 +238,20 @@ class Feed:
                 await self._link.settle()
                 return None
 
-    def _hand_out(self, unit: Unit, taken: pb.GetResponse | pb.Delivery) -> Received:
+    def _hand_out(self, unit: Unit, taken: Sequence[pb.GetResponse | pb.Delivery]) -> Received:
         if self._stopped:
             raise _closed_error()
         unit.check_usable()
-        result = Received(unit, received(self._link, taken))
-        self._open.add(unit)
-        unit.over.on_done(lambda: self._ended(unit))
+        result = Received(unit, [received(self._link, it) for it in taken])
+        count = len(taken)
+        self._open += count
+        self._units.add(unit)
+        unit.over.on_done(lambda: self._ended(unit, count))
         return result
 
-    def _ended(self, unit: Unit) -> None:
-        self._open.discard(unit)
+    def _ended(self, unit: Unit, messages: int) -> None:
+        self._open -= messages
+        self._units.discard(unit)
         # Later, so that the commit is sent before any close or further get.
         self._link.host.soon(self._make_room)
 
@@ -292,17 +300,19 @@ class _Stream:
             self._call.result()
         return bool(self._buffer)
 
-    def show_next(self) -> tuple[Unit, pb.Delivery]:
-        """Tell the node that the application gets a message, so that a crash counts against it."""
-        delivery, holder = self._buffer.popleft(), self._holder
-        self._held -= 1
-        self._shown += 1
+    def show_next(self, batch: bool) -> tuple[Unit, list[pb.Delivery]]:
+        """Tell the node that the application gets messages, so that a crash counts for them."""
+        count, holder = len(self._buffer) if batch else 1, self._holder
+        shown = [self._buffer.popleft() for _ in range(count)]
+        self._held -= count
+        self._shown += count
         call = pb.SessionCall()
         call.credit.consumer, call.credit.shown = holder.consumer, self._shown
         self.session.notify(call)
-        self.session.gate.note_got(delivery)
-        number = delivery.delivery
-        return Unit(self._link, self.session, unseen=True, holder=holder, delivery=number), delivery
+        for delivery in shown:
+            self.session.gate.note_got(delivery)
+        numbers = [delivery.delivery for delivery in shown]
+        return Unit(self._link, self.session, unseen=True, holder=holder, deliveries=numbers), shown
 
     async def cancel(self) -> None:
         self._cancelled = True

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import math
 import os
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 
 from ._gate import Ticket
 from ._handles import received
@@ -24,7 +24,10 @@ _POLL_SECONDS = 1.0
 """How often a get looks for its message while it may not wait at the node."""
 _JOIN_SECONDS = 0.05
 _CONFIRMED_SECONDS = 0.1
-"""Well below the shortest idle timeout (1 s), after which a node takes prefetched messages back."""
+_SLACK_ROUND_TRIPS = 5
+_SLACK_SECONDS_MAX = 0.5
+"""Both times grow by this slack, because a join costs a round trip to the replicas. They stay below
+the shortest idle timeout (1 s), after which a node takes prefetched messages back."""
 _INTERRUPTED = "one of its calls was interrupted"
 
 
@@ -46,20 +49,35 @@ class Holder:
 
     def __init__(self, host: Host, consumer: int) -> None:
         self.consumer = consumer
-        self.units: dict[Unit, None] = {}
-        self.confirmed_at = -math.inf
+        self.units: dict[Unit, float] = {}
+        """When each was handed out, oldest first."""
+        self._confirmed_at = -math.inf
         """When the latest settlement that succeeded was sent."""
+        self._slack = 0.0
         self._host = host
         self._timer: Timer | None = None
 
     @property
     def is_confirmed(self) -> bool:
         """Whether it is known, without asking, to hold the messages that it has delivered."""
-        return uptime() - self.confirmed_at < _CONFIRMED_SECONDS
+        return uptime() - self._confirmed_at < _CONFIRMED_SECONDS + self._slack
+
+    def confirm(self, sent_at: float) -> None:
+        """A settlement has succeeded just now."""
+        self._confirmed_at = sent_at
+        self._slack = min(_SLACK_ROUND_TRIPS * (uptime() - sent_at), _SLACK_SECONDS_MAX)
 
     def add(self, unit: Unit) -> None:
-        self.units[unit] = None
-        self._timer = self._timer or self._host.later(_JOIN_SECONDS, self.join_all)
+        self.units[unit] = uptime()
+        self._timer = self._timer or self._host.later(_JOIN_SECONDS, self._join_due)
+
+    def _join_due(self) -> None:
+        self._timer, now = None, uptime()
+        for unit, since in list(self.units.items()):
+            if (due := since + _JOIN_SECONDS + self._slack) > now:
+                self._timer = self._host.later(due - now, self._join_due)
+                return
+            unit.join()
 
     def join_all(self) -> None:
         if self._timer:
@@ -72,7 +90,7 @@ class Holder:
 class Unit:
     """A unit of work. Creating it sends the begin call, and further calls may follow at once.
 
-    For a `delivery` of a `holder`, the begin call waits until it is needed.
+    For `deliveries` of a `holder`, the begin call waits until it is needed.
     """
 
     def __init__(
@@ -82,7 +100,7 @@ class Unit:
         *,
         unseen: bool = False,
         holder: Holder | None = None,
-        delivery: int = 0,
+        deliveries: Sequence[int] = (),
     ) -> None:
         self.id = new_unit_id()
         self.session = session
@@ -97,7 +115,7 @@ class Unit:
         """Why it cannot commit."""
         self._gets: set[Pending] = set()
         self._holder = holder
-        self._delivery = delivery
+        self._deliveries = deliveries
         self._opening: list[Pending] = []
         """The begin call, and the join of its delivery."""
         self._has_work = False
@@ -145,7 +163,7 @@ class Unit:
             if joined.error:
                 self._release_at_holder()
             else:
-                holder.confirmed_at = sent_at
+                holder.confirm(sent_at)
 
         joined.on_done(answered)
 
@@ -284,7 +302,7 @@ class Unit:
             self._release_at_holder() if holder else self._notify_back(pb.BackCall(release=True))
             raise
         if holder:
-            holder.confirmed_at = sent_at
+            holder.confirm(sent_at)
 
     async def back(
         self, cause: str = "", *, reject: bool = False, release: bool = False
@@ -371,7 +389,7 @@ class Unit:
         settle = call.settle
         settle.consumer, settle.settlement = self._holder.consumer, settlement
         settle.unit_of_work_id = unit_id
-        settle.deliveries.append(self._delivery)
+        settle.deliveries.extend(self._deliveries)
         return call
 
     def _release_at_holder(self) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ._base import BaseConsumer, BaseDelivery, BaseLoop
+from ._base import BaseBatch, BaseConsumer, BaseDelivery, BaseLoop
 from ._closing import Closing
 from ._driver import Driver
 from ._feed import PREFETCH_MAX, Received
@@ -15,7 +15,7 @@ from .message import Message
 from .transaction import Transaction
 from .v1 import messaging_pb2 as pb
 
-__all__ = ["PREFETCH_MAX", "Consumer", "Delivery", "Subscription"]
+__all__ = ["PREFETCH_MAX", "Batch", "Consumer", "Delivery", "Subscription"]
 
 
 class Delivery(Transaction, BaseDelivery):
@@ -24,6 +24,14 @@ class Delivery(Transaction, BaseDelivery):
     def __init__(self, link: Driver, session: Session, unit_id: bytes, message: Message) -> None:
         super().__init__(link, session, unit_id)
         self._message = message
+
+
+class Batch(Transaction, BaseBatch):
+    """A transaction that already holds several `messages`. They commit or back out together."""
+
+    def __init__(self, link: Driver, received: Received) -> None:
+        super().__init__(link, received.unit.session, received.unit.id)
+        self._messages = received.messages
 
 
 class Consumer(BaseConsumer, Closing):
@@ -58,6 +66,14 @@ class Consumer(BaseConsumer, Closing):
         self._link.raise_postponed()
         return self._link.run(self._receive(timeout), self._delivery)
 
+    def receive_batch(self, timeout: float | None = None) -> Batch | None:
+        """Like `receive`, for all messages that have arrived: at most `prefetch`.
+
+        It waits only for the first. Each of them counts towards `max_open`.
+        """
+        self._link.raise_postponed()
+        return self._link.run(self._receive(timeout, batch=True), self._batch)
+
     def close(self) -> None:
         """Stop consuming. Prefetched messages return to the queue without a failed attempt.
 
@@ -75,9 +91,14 @@ class Consumer(BaseConsumer, Closing):
     def _delivery(self, received: Received | None) -> Delivery | None:
         if received is None:
             return None
-        delivery = Delivery(self._link, received.unit.session, received.unit.id, received.message)
+        delivery = Delivery(
+            self._link, received.unit.session, received.unit.id, received.messages[0]
+        )
         delivery._feed = self._feed
         return delivery
+
+    def _batch(self, received: Received | None) -> Batch | None:
+        return Batch(self._link, received) if received else None
 
     def _or_stop(self, received: Received | None) -> Delivery:
         if delivery := self._delivery(received):

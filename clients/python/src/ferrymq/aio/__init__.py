@@ -2,11 +2,12 @@
 
 from ._driver import resolve
 from .connection import Connection, connect
-from .consumer import Consumer, Delivery, Subscription
+from .consumer import Batch, Consumer, Delivery, Subscription
 from .queue import Queue, Requester
 from .transaction import Transaction
 
 __all__ = [
+    "Batch",
     "Connection",
     "Consumer",
     "Delivery",

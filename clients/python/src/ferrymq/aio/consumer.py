@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator
 
-from .._base import BaseConsumer, BaseDelivery, BaseLoop
+from .._base import BaseBatch, BaseConsumer, BaseDelivery, BaseLoop
 from .._feed import Feed, Received
 from .._handles import QueueHandle, SubscriptionHandle
 from .._job import Call, closing
@@ -19,8 +19,16 @@ class Delivery(Transaction, BaseDelivery):
 
     def __init__(self, link: Driver, feed: Feed, received: Received) -> None:
         super().__init__(link, received.unit)
-        self._message = received.message
+        self._message = received.messages[0]
         self._feed = feed
+
+
+class Batch(Transaction, BaseBatch):
+    """A transaction that already holds several `messages`. They commit or back out together."""
+
+    def __init__(self, link: Driver, received: Received) -> None:
+        super().__init__(link, received.unit)
+        self._messages = received.messages
 
 
 class Consumer(BaseConsumer, Closing):
@@ -45,6 +53,11 @@ class Consumer(BaseConsumer, Closing):
         """See `ferrymq.Consumer.receive`."""
         received = await self._link.run(self._receive(timeout))
         return Delivery(self._link, self._feed, received) if received else None
+
+    async def receive_batch(self, timeout: float | None = None) -> Batch | None:
+        """See `ferrymq.Consumer.receive_batch`."""
+        received = await self._link.run(self._receive(timeout, batch=True))
+        return Batch(self._link, received) if received else None
 
     async def close(self) -> None:
         """See `ferrymq.Consumer.close`."""
