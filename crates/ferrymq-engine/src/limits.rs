@@ -146,6 +146,9 @@ pub(crate) const SPILL_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Messages, outcomes or notes that one tick or one write set deals with.
 pub(crate) const CHANGES_PER_WRITE_SET: usize = 10_000;
 
+/// Messages that all purges together remove in one step.
+pub(crate) const PURGE_PAGE: usize = 256;
+
 /// Numbers that are reserved by one [`ferrymq_types::Change::SetCounters`].
 pub(crate) const COUNTER_BLOCK: u64 = 1_048_576;
 

@@ -4,6 +4,7 @@
 //! position that it depends on is durable (rule U7).
 
 mod admission;
+mod background;
 mod commit;
 mod condition;
 pub(crate) mod dead_letters;
@@ -18,6 +19,7 @@ mod long_names;
 mod note;
 mod pipeline;
 mod polling;
+mod purge_pace;
 mod put_delay;
 mod read_only;
 mod reads;
@@ -51,6 +53,7 @@ use crate::memory::Room;
 use handle::{AnswerTo, Asking, CopyStore, Job, Permit, QueueManagerHandle, ReadMessage, stopping};
 
 use admission::Reservation;
+use background::Background;
 use commit::{Commit, Progress, log_bytes};
 pub(crate) use condition::Condition;
 pub(crate) use engine_clock::EngineClock;
@@ -61,6 +64,7 @@ use large_reads::LargeReads;
 use local_commit::LocalCommit;
 pub(crate) use note::Note;
 use polling::Polling;
+use purge_pace::PurgePace;
 use put_delay::PutDelay;
 use reads::{MessageReader, Read};
 use reservations::{Cost, Reservations};
@@ -176,6 +180,7 @@ pub(crate) fn start(
         reservations: Reservations::new(handle.admission()),
         review_at: Instant::now(),
         timer: None,
+        purge_pace: PurgePace::new(),
         put_delay: handle.put_delay(),
         epoch: handle.epoch_cell(),
         jobs: jobs_receiver,
@@ -191,24 +196,6 @@ pub(crate) fn start(
         drop(ended.send(result));
     })?;
     Ok((handle, end))
-}
-
-/// Runs work that waits for the disk beside the engine's thread.
-#[derive(Debug, Clone)]
-struct Background {
-    runtime: tokio::runtime::Handle,
-    jobs: mpsc::WeakUnboundedSender<Job>,
-}
-
-impl Background {
-    /// Sends the engine's thread the jobs that `work` returns.
-    fn spawn<J: IntoIterator<Item = Job>>(&self, work: impl FnOnce() -> J + Send + 'static) {
-        if let Some(jobs) = self.jobs.upgrade() {
-            // A failure means that the engine has stopped.
-            self.runtime
-                .spawn_blocking(move || work().into_iter().for_each(|job| drop(jobs.send(job))));
-        }
-    }
 }
 
 /// Resolves when the timer fires; never, if there is none.
@@ -252,6 +239,7 @@ struct EngineThread {
     long_names: long_names::LongNames,
     review_at: Instant,
     timer: Option<Pin<Box<Sleep>>>,
+    purge_pace: PurgePace,
     put_delay: Arc<PutDelay>,
     epoch: Arc<AtomicU64>,
     jobs: mpsc::UnboundedReceiver<Job>,
@@ -320,6 +308,7 @@ impl EngineThread {
     fn run(mut self, commit: Commit) -> Result<(), String> {
         let mut effects = std::mem::take(&mut self.parts.effects);
         self.perform(&mut effects);
+        self.parts.engine.pause_purges(true);
         let mut batch = VecDeque::new();
         let result = self.serve(commit, &mut batch);
         self.polling.give_back();
@@ -379,6 +368,7 @@ impl EngineThread {
                 }
             }
             self.polling.end_batch();
+            self.purge_if_due();
         }
     }
 
@@ -400,7 +390,8 @@ impl EngineThread {
             if idle.is_some_and(|at| at <= now) {
                 return Woken::Idle;
             }
-            let review = (commit.batch_due()).map_or(self.review_at, |at| at.min(self.review_at));
+            let work = commit.batch_due().into_iter().chain(self.purge_due());
+            let review = work.fold(self.review_at, Instant::min);
             if review <= now {
                 return Woken::Review;
             }
@@ -444,6 +435,7 @@ impl EngineThread {
         let reserved = reservation.as_ref().map_or(0, Reservation::bytes);
         let engine = &mut self.parts.engine;
         self.memory.admit(engine, reserved);
+        self.purge_pace.note_request();
         self.polling.count(asking.len(), reserved);
         if !asking.iter().any(Asking::wants_resolved_names) {
             engine.answer_next_puts_briefly();
@@ -708,6 +700,7 @@ impl EngineThread {
         self.parts.condition.note_removals(&self.write_sets);
         commit.submit(&mut self.write_sets, &mut self.gate, &mut self.parts.engine)?;
         let room = commit.room(&self.parts.engine)?;
+        self.purge_pace.note_room(room);
         self.put_delay.set_journal(room.slowdown);
         let puts_allowed = room.takes_puts;
         let changed = std::mem::replace(&mut self.puts_allowed, puts_allowed) != puts_allowed;

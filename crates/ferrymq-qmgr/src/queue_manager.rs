@@ -12,7 +12,7 @@ use ferrymq_objects::QueueManager;
 use ferrymq_replica::ReplicaOptions;
 use ferrymq_store::{QueueManagerStore, RecordLog as _, RecoveredRow, StoreError, StoreOptions};
 use ferrymq_store_rocksdb::{RocksOptions, RocksRows};
-use ferrymq_types::{Epoch, Position, QueueManagerName, QueueName};
+use ferrymq_types::{Epoch, ObjectId, Position, QueueManagerName, QueueName};
 use tokio::sync::{mpsc, oneshot};
 use tracing::info;
 
@@ -62,7 +62,7 @@ struct Recovery {
     identity: Identity,
     shifts: Arc<ExpiryShifts>,
     messages: u64,
-    closed: Vec<QueueName>,
+    closed: Vec<(ObjectId, QueueName)>,
 }
 
 impl Recovery {
@@ -72,10 +72,10 @@ impl Recovery {
             self.messages = self.messages.saturating_add(1);
             self.shifts.apply(*sequence, row);
         }
-        if let RecoveredRow::Queue { row, .. } = &row
+        if let RecoveredRow::Queue { queue, row } = &row
             && row.closed
         {
-            self.closed.push(row.name.clone());
+            self.closed.push((*queue, row.name.clone()));
         }
         feed(&mut self.builder, row);
         Ok(())
@@ -212,6 +212,10 @@ pub(crate) fn start(
         engine.restore_data(queue, sequence, message);
     }
     info!(id = "AMQ8003I", qmgr = %name, messages = recovery.messages, %position, %epoch, "queue manager started");
+    // The name of a deleted queue may be another's by now.
+    let is_served = |(id, name): &(ObjectId, QueueName)| engine.queue_id(name) == Some(*id);
+    let closed = recovery.closed.into_iter().filter(is_served);
+    let closed = closed.map(|(_, name)| name).collect();
     let condition = Arc::<Condition>::default();
     let parts = Parts {
         name: name.clone(),
@@ -233,7 +237,7 @@ pub(crate) fn start(
         handle,
         condition,
         end,
-        closed: recovery.closed,
+        closed,
     })
 }
 

@@ -498,7 +498,7 @@ pub enum Request {
         beginning: String,
     },
     /// Remove every message of a queue. 2042 if a unit of work or a channel holds one, or somebody waits on it.
-    /// Reply: [`crate::Reply::Cleared`].
+    /// Reply: [`crate::Reply::Cleared`], for a deep queue after some ticks. Later messages stay, and cancelling does not stop it.
     Clear {
         /// The queue.
         queue: QueueName,

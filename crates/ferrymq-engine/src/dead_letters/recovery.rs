@@ -52,7 +52,7 @@ impl DeadLetters {
             let Some(entry) = queues.entry(queue, sequence) else {
                 continue;
             };
-            if entry.state != State::Available {
+            if entry.state != State::Available || queues.is_purged(queue, sequence) {
                 continue;
             }
             if let Some(rejection) = delivery.rejection {

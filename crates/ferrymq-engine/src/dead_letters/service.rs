@@ -446,7 +446,9 @@ impl DeadLetters {
             let Some(entry) = queues.entry(queue, sequence) else {
                 continue;
             };
-            if attention.is_none_or(|attention| attention.due != Some(due)) {
+            if attention.is_none_or(|attention| attention.due != Some(due))
+                || queues.is_purged(queue, sequence)
+            {
                 continue;
             }
             if !is_open_to_rules(&entry) {

@@ -245,12 +245,20 @@ impl Engine {
             Request::Alerts => Ok(self
                 .dead_letters
                 .list_alerts(&self.catalog, &self.queues, step)),
-            Request::Clear { queue, who } => queue_admin_handler!(self).clear(step, &queue, &who),
+            Request::Clear { queue, who } => {
+                match queue_admin_handler!(self).clear(step, id, &queue, &who) {
+                    Ok(()) => return,
+                    Err(failure) => Err(failure),
+                }
+            }
             Request::CloseQueue {
                 queue,
                 closing,
                 who,
-            } => queue_admin_handler!(self).close_queue(step, &queue, closing, &who),
+            } => match queue_admin_handler!(self).close_queue(step, id, &queue, closing, &who) {
+                Ok(()) => return,
+                Err(failure) => Err(failure),
+            },
             Request::ReopenQueue { queue } => queue_admin_handler!(self).reopen_queue(step, &queue),
             Request::Dump { after, limit } => Ok(self.queues.dump(&self.bodies, after, limit)),
             Request::Account {

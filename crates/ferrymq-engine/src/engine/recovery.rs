@@ -171,6 +171,8 @@ impl EngineBuilder {
             effects,
         };
         engine.queues.recovered(&engine.catalog, self.now);
+        let last = Sequence::new(engine.journal.last_sequence());
+        engine.queues.resume_purges(&engine.catalog, last);
         engine.journal.restart_retention(self.now);
         engine
             .catalog
@@ -190,7 +192,7 @@ impl EngineBuilder {
         let unknown: Vec<(ObjectId, QueueName, u64)> = engine
             .queues
             .iter()
-            .filter(|q| q.definition().is_none())
+            .filter(|q| q.definition().is_none() && !q.is_purging())
             .map(|q| (q.id(), q.name().clone(), q.depth()))
             .collect();
         queue_admin_handler!(engine).drop_queues(&mut step);

@@ -7,6 +7,7 @@ use crate::api::{RequestId, Step};
 use crate::handlers::availability::availability_handler;
 use crate::handlers::backout::backout_handler;
 use crate::handlers::moves::move_handler;
+use crate::handlers::queue_admin::queue_admin_handler;
 use crate::handlers::redrive::redrive_handler;
 use crate::handlers::subscriptions::subscription_handler;
 use crate::handlers::transmit::transmit_handler;
@@ -35,7 +36,19 @@ impl Engine {
         .min()
     }
 
+    /// Whether the messages of a cleared or deleted queue are still being removed. Each tick removes a page of them.
+    #[must_use]
+    pub fn is_purging(&self) -> bool {
+        self.queues.has_purges()
+    }
+
+    /// While paused, purges neither ask for ticks nor use them. This lets a runtime keep them to the pace of its store.
+    pub const fn pause_purges(&mut self, is_paused: bool) {
+        self.queues.pause_purges(is_paused);
+    }
+
     pub(super) fn tick(&mut self, step: &mut Step<'_>) {
+        queue_admin_handler!(self).continue_purges(step);
         move_handler!(self).scan_expiry(step);
         availability_handler!(self).redeliver(step);
         redrive_handler!(self).attend(step);

@@ -1,6 +1,6 @@
 //! Sends the messages of an outbox, or of a queue that is handed over, to another member in the order of their puts.
 
-use std::ops::Bound::Unbounded;
+use std::ops::Bound::Excluded;
 use std::sync::Arc;
 
 use ferrymq_types::{Message, MessageRow, ObjectId, ReasonCode, Sequence};
@@ -92,7 +92,7 @@ impl ForwardHandler<'_> {
             .get(id)
             .filter(|it| is_ready && has_room && !it.is_faulted())?;
         let page: Vec<(Sequence, Entry)> = queue
-            .entries(Unbounded)
+            .entries(Excluded(queue.purged_up_to()))
             .filter(|(_, entry)| entry.state != State::Uncommitted)
             .take_while(|(_, entry)| matches!(entry.state, State::Available | State::Delayed))
             .take(SELECTION_ROWS_MAX)

@@ -1,7 +1,7 @@
 //! Creates, updates and deletes queues as their definitions change.
 
-use ferrymq_objects::{DefinitionType, LocalQueue, Usage};
-use ferrymq_types::{Change, ObjectId, Position, QueueName, Subscriber, Timestamp};
+use ferrymq_objects::{DefinitionType, LocalQueue, Queue, Usage};
+use ferrymq_types::{AttributeValue, Change, ObjectId, Position, QueueName, QueueRow, Timestamp};
 
 use super::Queues;
 use super::dead_groups::Attended;
@@ -31,6 +31,31 @@ pub(crate) enum Undefined {
     Kept { name: QueueName, messages: u64 },
     /// It was kept or deleted before.
     Unchanged,
+}
+
+impl QueueState {
+    /// Its row.
+    pub(crate) fn row(&self) -> QueueRow {
+        QueueRow {
+            name: self.name.clone(),
+            closed: self.closed,
+            trigger_used: self.trigger_used,
+            faulted: self.faulted,
+            definition: self.definition.as_deref().and_then(stored_definition),
+        }
+    }
+}
+
+/// The definition that a dynamic queue's row carries; none for others.
+fn stored_definition(definition: &LocalQueue) -> Option<Vec<(String, AttributeValue)>> {
+    match definition.definition_type {
+        DefinitionType::Predefined | DefinitionType::TemporaryDynamic => None,
+        DefinitionType::PermanentDynamic => {
+            let attributes = Queue::Local(definition.clone()).to_attributes();
+            let pairs = attributes.iter();
+            Some(pairs.map(|(k, v)| (k.to_owned(), v.clone())).collect())
+        }
+    }
 }
 
 impl Queues {
@@ -143,6 +168,9 @@ impl Queues {
             self.unserved.remove(&id);
             return Undefined::Unchanged;
         };
+        if q.definition.is_none() && q.is_purging() {
+            return Undefined::Unchanged;
+        }
         let was_defined = q.definition.take().is_some();
         let empty = q.depth() == 0;
         let (name, messages) = (q.name.clone(), q.depth());
@@ -240,14 +268,27 @@ impl Queues {
         position
     }
 
+    /// Stores a deleted queue that still has messages as closed and without a definition, so that a restart resumes its purge.
+    /// An ended queue keeps its row: its failed messages need the definition, and a restart finds that its subscription is gone.
+    pub(crate) fn store_deletion(
+        &mut self,
+        journal: &mut Journal,
+        step: &mut Step<'_>,
+        id: ObjectId,
+    ) {
+        if self
+            .get(id)
+            .is_some_and(|q| q.row_written && q.depth() > 0 && !q.has_ended())
+        {
+            self.write_queue_row(journal, step, id);
+        }
+    }
+
     /// Stops serving a dynamic queue that is being deleted.
-    pub(crate) fn begin_retiring(&mut self, id: ObjectId) {
+    pub(crate) fn begin_retiring(&mut self, id: ObjectId, keeps_failed: bool) {
         if let Some(q) = self.get_mut(id) {
             q.closed = true;
-            q.last_definition = q.definition.take().filter(|it| {
-                it.definition_type.is_temporary()
-                    || Subscriber::is_queue_name(it.base.name.as_str())
-            });
+            q.last_definition = q.definition.take().filter(|_| keeps_failed);
             q.trigger = None;
             q.performance = None;
             self.unserved.insert(id);

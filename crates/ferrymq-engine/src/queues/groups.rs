@@ -9,7 +9,7 @@
 
 use std::ops::Bound;
 
-use ferrymq_types::{CorrelationId, Sequence, Timestamp};
+use ferrymq_types::{CorrelationId, Priority, Sequence, Timestamp};
 
 use super::criteria::Wanted;
 use super::ready_index::RestingMessages;
@@ -241,6 +241,17 @@ impl GroupedMessages {
             .get(&group)
             .and_then(|number| self.groups.get(number))
             .is_some_and(|group| group.complete.is_some())
+    }
+
+    /// Whether a group has a message at or before `last`.
+    pub(super) fn has_part_up_to(&self, group: CorrelationId, last: Sequence) -> bool {
+        self.ids.get(&group).is_some_and(|&number| {
+            (0..=Priority::MAX.get()).any(|rank| {
+                let from = Bound::Included((number, Key { rank, ..FIRST }));
+                let first = self.by_place.range(from).next();
+                first.is_some_and(|((found, key), ())| found == number && key.sequence <= last)
+            })
+        })
     }
 
     /// The first message behind `after` that may be wanted and is none of `not`.

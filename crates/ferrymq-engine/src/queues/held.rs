@@ -136,13 +136,6 @@ impl QueueState {
         self.last_definition.is_some()
     }
 
-    /// Whether it has ended, and each of its messages is in hand or waits to be dead-lettered.
-    pub(crate) fn has_nothing_to_purge(&self) -> bool {
-        let waiting = self.stuck().min(self.poison.len() as u64);
-        let in_hand = self.taken().max(self.uncommitted);
-        self.has_ended() && self.depth() <= waiting.saturating_add(in_hand)
-    }
-
     /// The definition that applies to its failed messages, also after the queue has ended.
     pub(crate) fn failure_definition(&self) -> Option<&LocalQueue> {
         self.definition().or(self.last_definition.as_deref())

@@ -27,6 +27,7 @@ mod messages;
 mod performance;
 mod policy;
 mod proposal;
+mod purges;
 mod queue;
 mod read_ahead;
 mod ready_index;
@@ -45,6 +46,7 @@ use crate::work::{BTreeMap, BTreeSet, VecDeque};
 use facts::Arrival;
 use keys::KeyWork;
 use marks::Lapses;
+use purges::Purges;
 
 pub(crate) use criteria::{Reach, Wanted};
 pub(crate) use dead_groups::{Attended, Attention, HEADERLESS, Known};
@@ -57,6 +59,7 @@ pub(crate) use loop_guard::goes_in_circles;
 pub(crate) use messages::Available;
 pub(crate) use performance::Watched;
 pub(crate) use policy::Place;
+pub(crate) use purges::PurgeWaiter;
 pub(crate) use queue::QueueState;
 pub(crate) use trigger::{Cause, ChannelCause, Fired};
 
@@ -65,8 +68,9 @@ pub(crate) struct Queues {
     by_id: BTreeMap<ObjectId, QueueState>,
     /// Those of them whose definitions are gone.
     unserved: BTreeSet<ObjectId>,
-    /// Dynamic queues that are deleted and of which somebody has messages in hand.
+    /// Dynamic queues that are deleted and of which somebody has messages in hand, unless they are being purged.
     retiring: BTreeSet<ObjectId>,
+    purges: Purges,
     /// Messages that can expire now, by time.
     expiry: Ordered<(Timestamp, ObjectId, Sequence), ()>,
     /// When expired messages are looked for next.
@@ -131,6 +135,7 @@ impl Queues {
             self.expiry_due(),
             self.redelivery_due(),
             self.key_work_due(),
+            self.purges.is_due().then_some(Timestamp::ZERO),
         ]
         .into_iter()
         .flatten()

@@ -2,10 +2,10 @@
 
 use std::ops::Bound;
 
-use ferrymq_objects::{DefinitionType, DeliverySequence, LocalQueue, Queue, Redelivery};
+use ferrymq_objects::{DeliverySequence, LocalQueue, Redelivery};
 use ferrymq_types::{
-    AttributeValue, Change, ChannelName, MessageId, ObjectId, Position, Priority, QueueName,
-    QueueRow, Sequence, Subscriber, Timestamp,
+    Change, ChannelName, MessageId, ObjectId, Position, Priority, QueueName, Sequence, Subscriber,
+    Timestamp,
 };
 
 use super::criteria::Wanted;
@@ -53,6 +53,8 @@ pub(crate) struct QueueState {
     /// Whether the journal has its row.
     pub(super) row_written: bool,
     pub(super) closed: bool,
+    /// The last message that a running purge covers; otherwise zero.
+    pub(super) purged_up_to: Sequence,
     /// Messages that anybody may get, and those of them that are in groups.
     resting: RestingMessages,
     grouped: Option<Box<GroupedMessages>>,
@@ -126,6 +128,7 @@ impl QueueState {
             last_definition: None,
             row_written: false,
             closed: false,
+            purged_up_to: Sequence::ZERO,
             resting: RestingMessages::default(),
             grouped: None,
             keys: None,
@@ -184,17 +187,6 @@ impl QueueState {
         self.sender = channel;
     }
 
-    /// Its row.
-    pub(crate) fn row(&self) -> QueueRow {
-        QueueRow {
-            name: self.name.clone(),
-            closed: self.closed,
-            trigger_used: self.trigger_used,
-            faulted: self.faulted,
-            definition: self.definition.as_deref().and_then(stored_definition),
-        }
-    }
-
     /// Messages that somebody has got or is getting.
     pub(crate) const fn taken(&self) -> u64 {
         self.taken
@@ -243,8 +235,13 @@ impl QueueState {
 
     /// The message that nothing may pass, if one is: in strict order, the first that waits for its next delivery.
     pub(crate) fn barrier(&self) -> Option<Key> {
-        let &(is_new, key) = self.delayed.first()?;
-        (!is_new && self.is_strict()).then_some(key)
+        if self.delayed.is_empty() || !self.is_strict() {
+            return None;
+        }
+        self.skip_purged(None, |after| {
+            let (is_new, key) = self.next_delayed(after.map(|key| (false, key)))?;
+            (!is_new).then_some(key)
+        })
     }
 
     /// Sorts failed messages before those that were put with a delay, which hold up no others.
@@ -370,6 +367,9 @@ impl QueueState {
 
     /// A message that can be had.
     pub(crate) fn available(&self, key: Key) -> Option<Entry> {
+        if self.is_purged(key.sequence) {
+            return None;
+        }
         self.resting
             .get_at(key)
             .or_else(|| self.grouped.as_ref()?.get_at(key))
@@ -613,6 +613,7 @@ impl QueueState {
         not: &BTreeSet<Sequence>,
     ) -> Option<Key> {
         let found = match wanted.ids.sequence {
+            None if self.is_purging() => self.find_unpurged(wanted, after, not),
             None => self.find_resting(wanted, after, not),
             Some(sequence) => self
                 .find_at(sequence, wanted)
@@ -656,6 +657,7 @@ impl QueueState {
     fn find_at(&self, sequence: Sequence, wanted: &Wanted) -> Option<Key> {
         let entry = self.entry(sequence)?;
         let may_be = entry.state == State::Available
+            && !self.is_purged(sequence)
             && wanted.may_be(&entry)
             && self.is_in_order(wanted, &entry);
         may_be.then(|| self.key(sequence, entry.priority))
@@ -669,9 +671,10 @@ impl QueueState {
 
     /// Whether all messages of a group can be had.
     pub(crate) fn is_complete(&self, member: &Member) -> bool {
-        self.grouped
-            .as_ref()
-            .is_some_and(|grouped| grouped.is_complete(member.group))
+        self.grouped.as_ref().is_some_and(|grouped| {
+            grouped.is_complete(member.group)
+                && !(self.is_purging() && grouped.has_part_up_to(member.group, self.purged_up_to))
+        })
     }
 
     /// The next of those who wait, in order of arrival, that may want the message at this place; none if it cannot be had.
@@ -777,16 +780,4 @@ pub(super) fn merged<T, K: Ord>(
         (Some(_), _) => a.next(),
         (None, _) => b.next(),
     })
-}
-
-/// The definition that a dynamic queue's row carries; none for others.
-fn stored_definition(definition: &LocalQueue) -> Option<Vec<(String, AttributeValue)>> {
-    match definition.definition_type {
-        DefinitionType::Predefined | DefinitionType::TemporaryDynamic => None,
-        DefinitionType::PermanentDynamic => {
-            let attributes = Queue::Local(definition.clone()).to_attributes();
-            let pairs = attributes.iter();
-            Some(pairs.map(|(k, v)| (k.to_owned(), v.clone())).collect())
-        }
-    }
 }

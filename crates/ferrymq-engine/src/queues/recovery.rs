@@ -6,7 +6,7 @@ use super::Queues;
 use super::dead_groups::Known;
 use super::queue::QueueState;
 use crate::api::State;
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, ID_BIT};
 use crate::entry::Entry;
 
 /// A name for a queue whose own row is missing: what is found must be shown under some name.
@@ -59,6 +59,16 @@ impl Queues {
         state.trigger_used = row.trigger_used;
         state.faulted = row.faulted;
         state.row_written = true;
+        if queue.get() & ID_BIT != 0 && row.closed && row.definition.is_none() {
+            self.begin_retiring(queue, false);
+        }
+    }
+
+    /// Resumes the purges of deleted dynamic queues. `last` is the highest stored sequence number.
+    pub(crate) fn resume_purges(&mut self, catalog: &Catalog, last: Sequence) {
+        for id in self.retiring() {
+            self.begin_purge(id, last, &catalog.myself(), None);
+        }
     }
 
     /// Builds the indexes once all messages have been read.

@@ -57,7 +57,8 @@ impl Queues {
 
     fn present_or_ended(&self, catalog: &Catalog, name: &str) -> Option<&QueueState> {
         let present = catalog.local(&QueueName::new(name).ok()?).ok();
-        let ids = present.into_iter().chain(self.retiring.iter().copied());
+        let ids = present.into_iter().chain(self.purges.queues());
+        let ids = ids.chain(self.retiring.iter().copied());
         ids.filter_map(|id| self.get(id))
             .find(|q| q.name.as_str() == name)
     }

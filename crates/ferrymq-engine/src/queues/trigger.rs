@@ -378,8 +378,10 @@ fn is_due(
     cause: Cause,
     (now, qmgr): (Timestamp, &QueueManager),
 ) -> bool {
-    let read = definition.trigger_type != TriggerType::Every && q.is_open_for_input();
-    if read || (cause == Cause::Missed && !trigger.missed) {
+    // A close and the end of a purge check again.
+    let waits =
+        definition.trigger_type != TriggerType::Every && (q.is_open_for_input() || q.is_purging());
+    if waits || (cause == Cause::Missed && !trigger.missed) {
         return false;
     }
     let counted = q.counted();

@@ -76,7 +76,12 @@ fn opened(w: &mut World, connection: ConnectionId, request: Request) -> (Positio
 }
 
 /// Opens and has the handle and the name.
-fn made(w: &mut World, connection: ConnectionId, model: &str, name: &str) -> (HandleId, String) {
+pub(super) fn made(
+    w: &mut World,
+    connection: ConnectionId,
+    model: &str,
+    name: &str,
+) -> (HandleId, String) {
     let (_, opened) = opened(w, connection, open(model, name, BOTH));
     (opened.handle, opened.resolved_queue)
 }

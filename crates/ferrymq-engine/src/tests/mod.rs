@@ -39,6 +39,7 @@ mod marks;
 mod prefetch;
 mod presentation;
 mod private_queues;
+mod purge;
 mod put;
 mod put_tokens;
 mod queue;

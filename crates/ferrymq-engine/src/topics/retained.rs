@@ -48,7 +48,10 @@ struct Kept {
 
 impl Kept {
     fn entry(self, queues: &Queues) -> Option<Entry> {
-        queues.entry(self.place.0, self.place.1)
+        let (queue, sequence) = self.place;
+        queues
+            .entry(queue, sequence)
+            .filter(|_| !queues.is_purged(queue, sequence))
     }
 
     fn fingerprint(self, topic: &str) -> u64 {

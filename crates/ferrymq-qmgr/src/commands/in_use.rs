@@ -9,7 +9,7 @@ use ferrymq_proto::admin_v1::ChangeStep;
 use ferrymq_types::{ChannelName, QueueName, ReasonCode};
 
 use super::Executor;
-use super::members::{self, Others};
+use super::members::{self, Closed, Others};
 
 /// What must be at rest for a change.
 pub(super) enum Resting {
@@ -105,15 +105,33 @@ impl<'a> Executor<'a> {
         others
             .close(ChangeStep::CloseForDeletion, tolerated)
             .await?;
-        self.close(queue, Closing::Deletion { purge }, others)
-            .await?;
-        if purge && let Err(answer) = others.close(ChangeStep::Purge, None).await {
-            let queue = queue.clone();
-            // If this fails too, the queue manager is ending, and reopens it at its next start.
-            drop(self.ask(Request::ReopenQueue { queue }).await);
-            return Err(answer);
+        let id = || self.objects().queue(queue).map(|it| it.base().id);
+        let deleted = id();
+        while id() == deleted {
+            let here = self
+                .close(queue, Closing::Deletion { purge }, others)
+                .await?;
+            if !purge {
+                return Ok(());
+            }
+            match others.run(ChangeStep::Purge, None).await {
+                Ok(()) if here == Closed::Empty => return Ok(()),
+                Err(answer) if answer.reason != ReasonCode::Q_NOT_EMPTY => {
+                    others.reopen().await;
+                    let queue = queue.clone();
+                    // If this fails too, the queue manager is ending, and reopens it at its next start.
+                    drop(self.ask(Request::ReopenQueue { queue }).await);
+                    return Err(answer);
+                }
+                // A deep queue is still being purged.
+                Ok(()) | Err(_) => {}
+            }
         }
-        Ok(())
+        // Another command has deleted it meanwhile.
+        Err(Box::new(Answer::failed(
+            ReasonCode::Q_DELETED,
+            queue.as_str(),
+        )))
     }
 
     /// Closes the queue here. If that fails, `others` reopen theirs.
@@ -122,17 +140,12 @@ impl<'a> Executor<'a> {
         queue: &QueueName,
         closing: Closing,
         others: &Others<'_>,
-    ) -> Result<(), Box<Answer>> {
-        let close = Request::CloseQueue {
-            queue: queue.clone(),
-            closing,
-            who: self.who.to_owned(),
-        };
-        if let Err(failure) = self.ask(close).await {
+    ) -> Result<Closed, Box<Answer>> {
+        let closed = members::close_queue(self.local, queue, closing, self.who.to_owned()).await;
+        if closed.is_err() {
             others.reopen().await;
-            return Err(Box::new(Answer::failed(failure.reason, queue.as_str())));
         }
-        Ok(())
+        closed.map_err(|reason| Box::new(Answer::failed(reason, queue.as_str())))
     }
 
     /// Reopens a queue that was closed here and on other members.

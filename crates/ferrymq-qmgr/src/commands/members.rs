@@ -18,11 +18,15 @@ use tonic::Extensions;
 use tonic::transport::Channel;
 
 use super::{CommandServer, Executor};
+use crate::engine_thread::handle::stopping;
 use crate::host::Host;
 use crate::queue_managers::{LocalQueueManager, supervisor};
 
 /// How long a member has for a step, a failover included.
 const STEP_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// A purge that takes longer is reported as 2055 and continues. The caller asks again, which also keeps the queue closed.
+const PURGE_WAIT: Duration = Duration::from_secs(5);
 
 /// A queue that another node closed reopens after this time, in case that node has failed.
 const CLOSED_MAX: Duration = Duration::from_secs(60);
@@ -74,13 +78,51 @@ pub(crate) async fn run_step(
     let (queue, who) = (queue()?, request.who.clone());
     // First, because the caller may be gone before the engine answers.
     reopen_later(server, &local, &queue);
+    let closed = close_queue(&local, &queue, closing, who).await;
+    match closed.inspect_err(|_| server.closed_queues().replace(&local, &queue, None))? {
+        Closed::Empty => Ok(()),
+        Closed::Purging => Err(ReasonCode::Q_NOT_EMPTY),
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Closed {
+    Empty,
+    Purging,
+}
+
+/// Closes a queue, and waits for its purge up to [`PURGE_WAIT`].
+pub(super) async fn close_queue(
+    local: &LocalQueueManager,
+    queue: &QueueName,
+    closing: Closing,
+    who: String,
+) -> Result<Closed, ReasonCode> {
+    let queue = queue.clone();
     let close = Request::CloseQueue {
-        queue: queue.clone(),
+        queue,
         closing,
         who,
     };
-    let closed = ask(&local, close).await.map(drop);
-    closed.inspect_err(|_| server.closed_queues().replace(&local, &queue, None))
+    let connection = local.handle.connect();
+    let (asked, mut answer) = connection.start(close).await.map_err(|it| it.reason)?;
+    let purges = matches!(closing, Closing::Deletion { purge: true });
+    let long_purge = async {
+        sleep(PURGE_WAIT).await;
+        // A slow engine may yet refuse, and then no other member may purge.
+        local.handle.await_earlier_jobs().await
+    };
+    let reply = tokio::select! {
+        biased;
+        reply = &mut answer => reply,
+        true = long_purge, if purges => match answer.try_recv() {
+            Ok(reply) => Ok(reply),
+            Err(_) => return Ok(Closed::Purging),
+        },
+    };
+    asked.answered();
+    let reply = reply.map_err(|_| stopping().reason)?;
+    reply.map(|_| Closed::Empty).map_err(|it| it.reason)
 }
 
 async fn ask(local: &LocalQueueManager, request: Request) -> Result<Reply, ReasonCode> {

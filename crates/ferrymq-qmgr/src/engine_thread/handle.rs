@@ -306,9 +306,11 @@ impl QueueManagerHandle {
 
     /// Whether this is still the active replica, and no successor can start with older definitions. True of a single copy.
     pub(crate) async fn confirm(&self) -> bool {
-        if !self.is_replicated() {
-            return true;
-        }
+        !self.is_replicated() || self.await_earlier_jobs().await
+    }
+
+    /// Waits until the engine has taken all earlier requests, and has sent their refusals. False if it has stopped.
+    pub(crate) async fn await_earlier_jobs(&self) -> bool {
         let (answer, confirmed) = oneshot::channel();
         self.shared.jobs.send(Job::Confirm(answer)).is_ok() && confirmed.await.is_ok()
     }

@@ -111,9 +111,14 @@ impl Polling {
         } else if network.note_busy(now) && self.load.is_small() {
             self.is_borrower = self.is_borrower || (self.retry_at <= now && network.borrow());
         } else if self.is_borrower {
-            self.retry_at = now + RETRY_AFTER;
-            self.give_back();
+            self.give_back_for_now();
         }
+    }
+
+    /// As [`Self::give_back`], and does not borrow again soon.
+    pub(super) fn give_back_for_now(&mut self) {
+        self.retry_at = Instant::now() + RETRY_AFTER;
+        self.give_back();
     }
 
     pub(super) fn give_back(&mut self) {

@@ -26,7 +26,9 @@ impl MoveHandler<'_> {
             };
             let reports =
                 entry.reports_expiry && !self.queues.expires_as_failed(self.catalog, queue, &entry);
-            if reports {
+            if !entry.state.is_held() && self.queues.is_purged(queue, sequence) {
+                silent.push((queue, sequence));
+            } else if reports {
                 match self.bodies.get(sequence).cloned() {
                     Some(message) => self.expire_with_report(step, queue, sequence, &message),
                     None => {

@@ -192,7 +192,8 @@ impl MoveHandler<'_> {
                     continue;
                 };
                 let is_fault = is_served && failed.reason() == ReasonCode::QUEUE_FAULTED;
-                if entry.state != State::Poison || is_fault {
+                let is_purged = is_served && self.queues.is_purged(queue, sequence);
+                if entry.state != State::Poison || is_fault || is_purged {
                     // It is being read, or could not be; or it waits for an operator.
                     continue;
                 }

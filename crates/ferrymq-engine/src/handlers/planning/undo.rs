@@ -233,7 +233,9 @@ impl PlanningHandler<'_> {
         let is_ours = state.queue_manager == self.catalog.qmgr().attributes.id
             && (moving.entry.is_persistent() || state.epoch == self.journal.epoch().get());
         let position = Some(state.sequence)
-            .filter(|sequence| is_ours && self.queues.entry(queue, *sequence).is_none());
+            .filter(|sequence| is_ours && self.queues.entry(queue, *sequence).is_none())
+            // A running clear would remove it from there.
+            .filter(|sequence| !self.queues.is_purged(queue, *sequence));
         let arrivals = plan.arrived.len();
         let message = (row.descriptor, row.header);
         self.plan_order_to(moving, (&target, position), message, order, plan)?;

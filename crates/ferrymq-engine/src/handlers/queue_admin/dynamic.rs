@@ -1,17 +1,13 @@
 //! Alters and deletes dynamic queues.
 
-use std::ops::Bound::Unbounded;
-
 use ferrymq_objects::{Attributes, DefinitionType};
-use ferrymq_types::{AccountReason, ObjectId, Position, QueueName, Sequence};
+use ferrymq_types::{ObjectId, Position, QueueName, Subscriber};
 
 use super::QueueAdminHandler;
-use crate::api::{Answer, Failure, Reply, State, Step};
-use crate::handlers::messages::message_handler;
+use crate::api::{Answer, Failure, Reply, Step};
 use crate::handlers::moves::move_handler;
 use crate::handlers::provisioning::provisioning_handler;
 use crate::handlers::readers::reader_handler;
-use crate::limits::CHANGES_PER_WRITE_SET;
 use crate::queues::Cause;
 
 impl QueueAdminHandler<'_> {
@@ -25,64 +21,32 @@ impl QueueAdminHandler<'_> {
         id: ObjectId,
         who: &str,
     ) -> Position {
+        let keeps_failed = self.catalog.dynamic(id).is_some_and(|it| {
+            it.definition.definition_type.is_temporary()
+                || Subscriber::is_queue_name(it.definition.base.name.as_str())
+        });
+        self.end_dynamic(step, id, who, keeps_failed)
+    }
+
+    pub(super) fn end_dynamic(
+        &mut self,
+        step: &mut Step<'_>,
+        id: ObjectId,
+        who: &str,
+        keeps_failed: bool,
+    ) -> Position {
         let Some(definition) = self.catalog.remove_dynamic(id) else {
             return Position::ZERO;
         };
         self.events.forget_initiation(&definition);
-        self.queues.begin_retiring(id);
+        self.queues.begin_retiring(id, keeps_failed);
         reader_handler!(self).end_reads_of(step, id);
-        self.purge(step, id, who);
+        self.purge(step, id, who, None);
         if self.queues.get(id).is_some_and(|q| !q.poison().is_empty()) {
             self.dead_letters.retry_poison_at(step.now);
         }
-        self.retire(step)
-    }
-
-    /// Takes the messages away that nobody has in hand, a bounded write set at a time.
-    fn purge(&mut self, step: &mut Step<'_>, id: ObjectId, who: &str) {
-        loop {
-            let Some(q) = self.queues.get(id) else {
-                return;
-            };
-            let some: Vec<(ObjectId, Sequence)> = q
-                .entries(Unbounded)
-                .filter(|(_, entry)| !entry.state.is_held())
-                .filter(|(_, entry)| !(q.has_ended() && entry.state == State::Poison))
-                .take(CHANGES_PER_WRITE_SET)
-                .map(|(sequence, _)| (id, sequence))
-                .collect();
-            if some.is_empty() {
-                return;
-            }
-            let reason = AccountReason::Cleared;
-            message_handler!(self).take_away(step, &some, &reason, who, Vec::new());
-        }
-    }
-
-    /// Queues that were deleted while somebody had messages of theirs in hand: what came back goes, and with the last one the
-    /// queue.
-    pub(crate) fn retire(&mut self, step: &mut Step<'_>) -> Position {
-        let mut last = Position::ZERO;
-        for id in self.queues.retiring() {
-            // This runs after every request, and a full journal can keep many messages waiting.
-            if self
-                .queues
-                .get(id)
-                .is_some_and(|q| !q.has_nothing_to_purge())
-            {
-                let who = self.catalog.myself();
-                self.purge(step, id, &who);
-            }
-            let Some(q) = self.queues.get(id).filter(|q| q.depth() > 0) else {
-                last = self
-                    .queues
-                    .finish_retiring(self.journal, step, id)
-                    .unwrap_or(last);
-                continue;
-            };
-            last = last.max(q.last_change());
-        }
-        last
+        self.queues.store_deletion(self.journal, step, id);
+        self.retire_if_empty(step, id)
     }
 
     /// Changes the definition of a dynamic queue as `ALTER` does. The answer waits until a permanent one has it durably.

@@ -4,24 +4,21 @@ mod close;
 mod cluster;
 mod definitions;
 mod dynamic;
+mod purge;
 mod set;
 
-use std::ops::Bound::Unbounded;
-
-use ferrymq_types::{AccountReason, ObjectId, QueueName, ReasonCode, Sequence};
+use ferrymq_types::{QueueName, ReasonCode};
 
 use super::handler;
-use crate::api::{Answer, Closing, Failure, Reply, Step};
+use crate::api::{Answer, Closing, Failure, Reply, RequestId, Step};
 use crate::bodies::Bodies;
 use crate::catalog::Catalog;
 use crate::connections::Connections;
 use crate::dead_letters::DeadLetters;
 use crate::events::Events;
-use crate::handlers::messages::message_handler;
 use crate::jobs::Jobs;
 use crate::journal::Journal;
-use crate::limits::CHANGES_PER_WRITE_SET;
-use crate::queues::Queues;
+use crate::queues::{PurgeWaiter, Queues};
 use crate::requests::Requests;
 use crate::routes::Routes;
 use crate::topics::Topics;
@@ -47,41 +44,30 @@ handler! {
 }
 
 impl QueueAdminHandler<'_> {
-    /// Takes all messages away, a bounded write set at a time.
-    fn take_all_away(&mut self, step: &mut Step<'_>, queue: ObjectId, who: &str) -> u64 {
-        let mut cleared: u64 = 0;
-        loop {
-            let Some(q) = self.queues.get(queue) else {
-                return cleared;
-            };
-            let some: Vec<(ObjectId, Sequence)> = q
-                .entries(Unbounded)
-                .take(CHANGES_PER_WRITE_SET)
-                .map(|(sequence, _)| (queue, sequence))
-                .collect();
-            if some.is_empty() {
-                return cleared;
-            }
-            cleared = cleared.saturating_add(some.len() as u64);
-            let reason = AccountReason::Cleared;
-            message_handler!(self).take_away(step, &some, &reason, who, Vec::new());
-        }
-    }
-
-    pub(crate) fn clear(&mut self, step: &mut Step<'_>, queue: &QueueName, who: &str) -> Answer {
+    /// Unless it fails, the request is answered when the messages are gone.
+    pub(crate) fn clear(
+        &mut self,
+        step: &mut Step<'_>,
+        request: RequestId,
+        queue: &QueueName,
+        who: &str,
+    ) -> Result<(), Failure> {
         let id = self.catalog.local_of(queue)?;
         self.queues.check_unused(id)?;
-        let cleared = self.take_all_away(step, id, who);
-        Ok((self.queues.last_change(id), Reply::Cleared(cleared)))
+        let depth = self.queues.get(id).map_or(0, |q| q.depth());
+        self.purge(step, id, who, Some(PurgeWaiter::Clear(request, depth)));
+        Ok(())
     }
 
+    /// Unless it fails, the request is answered when the queue is empty or, if it is dynamic, deleted.
     pub(crate) fn close_queue(
         &mut self,
         step: &mut Step<'_>,
+        request: RequestId,
         queue: &QueueName,
         closing: Closing,
         who: &str,
-    ) -> Answer {
+    ) -> Result<(), Failure> {
         let id = self.catalog.local_of(queue)?;
         self.queues.check_unused(id)?;
         let (deletes, purge) = match closing {
@@ -95,15 +81,16 @@ impl QueueAdminHandler<'_> {
         if !purge && self.queues.get(id).is_some_and(|q| q.depth() > 0) {
             return Err(Failure::of(ReasonCode::Q_NOT_EMPTY, queue));
         }
-        self.take_all_away(step, id, who);
         if deletes && self.catalog.is_dynamic(id) {
-            let position = self.delete_dynamic(step, id, who);
+            let position = self.end_dynamic(step, id, who, false);
             // The transmission queue of a channel that is still there is made again.
             self.adopt_clusters(step);
-            return Ok((position, Reply::Done));
+            step.reply(request, position, Ok(Reply::Done));
+            return Ok(());
         }
         self.queues.set_closed(self.journal, step, id, true);
-        Ok((self.queues.last_change(id), Reply::Done))
+        self.purge(step, id, who, Some(PurgeWaiter::Close(request)));
+        Ok(())
     }
 
     pub(crate) fn reopen_queue(&mut self, step: &mut Step<'_>, queue: &QueueName) -> Answer {

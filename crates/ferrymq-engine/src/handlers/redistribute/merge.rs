@@ -1,6 +1,6 @@
 //! Moves the messages of a permanent dynamic queue to the defined queue that has taken its name, and then deletes it.
 
-use std::ops::Bound::Unbounded;
+use std::ops::Bound::Excluded;
 
 use super::{RedistributeHandler, Round};
 use crate::api::{State, Step};
@@ -29,7 +29,7 @@ impl RedistributeHandler<'_> {
             return;
         }
         let (mut parcel, mut bytes) = (Vec::new(), 0_u64);
-        for (sequence, entry) in queue.entries(Unbounded) {
+        for (sequence, entry) in queue.entries(Excluded(queue.purged_up_to())) {
             if parcel.len() >= SELECTION_ROWS_MAX
                 || bytes >= MOVE_BYTES_MAX
                 || (is_ordered && entry.state.is_held())

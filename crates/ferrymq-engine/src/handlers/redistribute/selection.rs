@@ -20,7 +20,10 @@ impl RedistributeHandler<'_> {
         now: Timestamp,
     ) -> Option<Vec<(Key, Entry)>> {
         let queue = self.queues.get(round.queue)?;
-        let entry = queue.entry(found.key.sequence)?;
+        let sequence = found.key.sequence;
+        let entry = queue
+            .entry(sequence)
+            .filter(|_| !queue.is_purged(sequence))?;
         let is_available = entry.state == State::Available;
         let Some(member) = entry.group else {
             let drains = entry.state == State::Delayed && self.redistribution.is_suspended();

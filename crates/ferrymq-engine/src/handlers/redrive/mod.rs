@@ -168,7 +168,7 @@ impl RedriveHandler<'_> {
         step: &mut Step<'_>,
         id: RequestId,
         connection: ConnectionId,
-        request: Move,
+        mut request: Move,
         mut operation: Option<Box<Operation>>,
     ) {
         let queue = match self.catalog.local(&request.from) {
@@ -181,6 +181,7 @@ impl RedriveHandler<'_> {
         let Some(q) = self.queues.get(queue) else {
             return step.fail(id, Position::ZERO, ReasonCode::Q_DELETED);
         };
+        request.after = request.after.max(q.purged_up_to());
         let is_first_page = operation
             .as_ref()
             .map_or(request.last, |operation| operation.began_at)

@@ -181,8 +181,8 @@ impl SubscriptionHandler<'_> {
         let mut known = BTreeMap::new();
         for row in rows {
             let managed = row.managed_queue.and_then(|queue| {
-                let name = self.queues.get(queue)?.name().clone();
-                Some((queue, name))
+                let q = self.queues.get(queue).filter(|q| !q.is_purging())?;
+                Some((queue, q.name().clone()))
             });
             if let Some(object) = row.object {
                 let row = Known {

@@ -595,3 +595,20 @@ fn a_purge_that_a_full_disk_refuses_is_previewed_as_refused() {
         );
     }
 }
+
+#[test]
+fn a_running_clear_spares_an_undone_message_and_leaves_no_other_to_move() {
+    use crate::tests::purge::{DEEP, clear, fill, finish};
+
+    let mut w = World::new();
+    w.put(put("A", "undone"));
+    assert_eq!(operate(&mut w, request("A", PURGE), 1, None), 1);
+    fill(&mut w, DEEP, || put("A", "old"));
+    w.engine.pause_purges(true);
+    w.ask(C1, clear("A"));
+    assert_eq!(operate(&mut w, request("A", PURGE), 2, None), 0);
+    assert_eq!(undo(&mut w, 1), 1);
+    w.engine.pause_purges(false);
+    finish(&mut w);
+    assert_eq!(w.browse_texts("A"), ["undone"]);
+}

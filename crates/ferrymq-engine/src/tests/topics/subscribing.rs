@@ -295,3 +295,24 @@ fn handles_of_topics_count_with_those_of_queues() {
     b.close(first.queue.unwrap().handle, CloseOption::None);
     b.subscribe(to("b"));
 }
+
+#[test]
+fn the_deep_queue_of_a_removed_subscription_is_purged_in_steps_also_after_a_crash() {
+    use crate::tests::purge::{DEEP, fill, finish};
+
+    for ticks in 0..5 {
+        let mut bench = Bench::new();
+        let handle = bench.subscribe(durable("S", "news")).handle;
+        fill(&mut bench.world, DEEP, || publication("news", "old"));
+        bench.close(handle, CloseOption::RemoveSubscription);
+        assert!(bench.world.engine.is_purging());
+        let queue = bench.subscribe(durable("S", "news")).destination;
+        bench.publish("news", "new");
+        (0..ticks).for_each(|_| bench.world.input(Input::Ticked));
+        bench.world.crash();
+        finish(&mut bench.world);
+        assert_eq!(bench.texts(&queue), ["new"]);
+        let rows = &bench.world.rows;
+        assert_eq!((rows.queues.len(), rows.bodies.len()), (1, 1));
+    }
+}
