@@ -160,6 +160,8 @@ pub struct CheckpointBacklog {
     pub bytes: u64,
     /// Deletions of bodies among them.
     pub deleted_bodies: u64,
+    /// Deletions of messages among them.
+    pub deleted_messages: u64,
 }
 
 /// Disk space for the key, checksum and index entry of a row, or for a deletion, in bytes.
@@ -216,7 +218,12 @@ impl Overlay {
             self.row_bytes += added;
             self.backlog.bytes += ROW_OVERHEAD + added as u64;
         }
+        let deletions = |entry: &Option<Option<Bytes>>| {
+            u64::from(table == Table::Messages && matches!(entry, Some(None)))
+        };
+        self.backlog.deleted_messages += deletions(&entry);
         let old = self.tables[table.index()].set(table, key, entry);
+        self.backlog.deleted_messages -= deletions(&old);
         if let Some(removed) = old.as_ref().map(length) {
             self.row_bytes -= removed;
             self.backlog.bytes -= ROW_OVERHEAD + removed as u64;
@@ -324,6 +331,7 @@ impl Layers {
         CheckpointBacklog {
             bytes: self.overlays().map(|o| o.backlog.bytes).sum(),
             deleted_bodies: self.overlays().map(|o| o.backlog.deleted_bodies).sum(),
+            deleted_messages: self.overlays().map(|o| o.backlog.deleted_messages).sum(),
         }
     }
 
@@ -350,6 +358,22 @@ mod tests {
     use ferrymq_types::{ObjectId, Sequence};
 
     use super::*;
+
+    #[test]
+    fn only_deletions_of_checkpointed_messages_are_counted() {
+        let key = |number| RowKey::message(ObjectId::new(1), Sequence::new(number));
+        let put = |number| RowChange::Put(Table::Messages, key(number), Bytes::new());
+        let mut layers = Layers::default();
+        layers.apply(put(1));
+        layers.freeze(&Ceilings::default());
+        layers.apply(put(2));
+        for number in [1, 1, 2] {
+            layers.apply(RowChange::Delete(Table::Messages, key(number)));
+        }
+        assert_eq!(layers.backlog().deleted_messages, 1);
+        layers.apply(put(1));
+        assert_eq!(layers.backlog().deleted_messages, 0);
+    }
 
     #[test]
     fn a_few_remaining_rows_do_not_keep_their_batches_in_memory() {

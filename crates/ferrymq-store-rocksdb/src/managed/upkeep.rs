@@ -15,6 +15,9 @@ use crate::RowUsage;
 /// Bytes a second that a checkpoint writes at most while it need not hurry: it shares the disk with the journal (rule U19).
 const CHECKPOINT_BYTES_PER_SECOND: f64 = 256.0 * 1024.0 * 1024.0;
 
+/// Deletions that start a checkpoint. They take far more memory than journal, so the journal's size does not bound them well.
+const DELETIONS_MAX: u64 = 100_000;
+
 /// Pause after a failed checkpoint.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
@@ -128,7 +131,8 @@ impl Upkeep {
             return Ok(());
         }
         let maintenance = self.maintenance_due(store, space, now);
-        if !is_urgent && !store.wants_checkpoint() && maintenance.is_none() {
+        let is_due = store.wants_checkpoint() || store.backlog().deleted_messages >= DELETIONS_MAX;
+        if !is_urgent && !is_due && maintenance.is_none() {
             return Ok(());
         }
         let job = store.begin_checkpoint()?;
