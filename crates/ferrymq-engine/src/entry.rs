@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use ferrymq_selector::{correlation_id_key, message_id_key};
 use ferrymq_types::{
     BodyId, CorrelationId, Message, MessageDescriptor, MessageId, MessageRow, Persistence,
     Position, Priority, RequestedReport, Sequence, Timestamp, UnitOfWorkId,
@@ -48,7 +49,11 @@ pub(crate) fn entry_of(
     length: u32,
     state: State,
 ) -> Entry {
-    let correlation = descriptor.correlation_id;
+    let correlation = if descriptor.correlation_id.is_none() {
+        0
+    } else {
+        hash_id(descriptor.correlation_id.as_bytes())
+    };
     // Dead letters do not expire, even after `DEADQ` or `BOQNAME` has ceased to name their queue.
     let is_dead = descriptor.format == MessageDescriptor::FORMAT_DEAD_LETTER_HEADER
         || descriptor
@@ -57,11 +62,8 @@ pub(crate) fn entry_of(
             .is_some_and(|record| record.current.is_some());
     Entry {
         message_id: descriptor.message_id,
-        correlation: if correlation.is_none() {
-            0
-        } else {
-            hash_id(correlation.as_bytes())
-        },
+        correlation,
+        aliases: IdAliases::of(descriptor, correlation),
         body,
         position: Position::ZERO,
         expires_at: descriptor.expires_at.filter(|_| !is_dead),
@@ -88,6 +90,28 @@ impl Get {
     pub(crate) fn syncpoint_of(&self, entry: &Entry) -> Option<UnitOfWorkId> {
         let joins = entry.is_persistent() || !self.syncpoint_if_persistent;
         self.syncpoint.filter(|_| joins)
+    }
+}
+
+/// Hashes of the JMS ids of a message, where they differ from its `MsgId` and `CorrelId`; else 0. A native sender may set either alone.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct IdAliases {
+    pub(crate) message_id: u32,
+    pub(crate) correlation: u32,
+}
+
+impl IdAliases {
+    fn of(descriptor: &MessageDescriptor, correlation: u32) -> Self {
+        if descriptor.properties.is_empty() {
+            return Self::default();
+        }
+        let message_id =
+            message_id_key(descriptor).filter(|key| key != descriptor.message_id.as_bytes());
+        let stated = correlation_id_key(descriptor).map(|key| hash_id(&key));
+        Self {
+            message_id: message_id.map_or(0, |key| hash_id(&key)),
+            correlation: stated.filter(|hash| *hash != correlation).unwrap_or(0),
+        }
     }
 }
 
@@ -141,6 +165,7 @@ pub(crate) struct Entry {
     pub(crate) message_id: MessageId,
     /// Hash of the correlation id; 0 if that is none.
     pub(crate) correlation: u32,
+    pub(crate) aliases: IdAliases,
     pub(crate) body: BodyId,
     /// The write set that made it as it is; zero if none did.
     pub(crate) position: Position,

@@ -67,12 +67,23 @@ pub(crate) const SELECTION_STEP_MAX: usize = 1_000;
 /// Rows that a get or a browse with a selector has read at once, at most.
 pub(crate) const SELECTION_ROWS_MAX: usize = 256;
 
-/// Messages that become available behind a get with a selector before it begins anew.
+/// Messages that become available behind a walk before they are merged into one span for each priority.
 pub(crate) const SELECTION_BEHIND_MAX: usize = 1_000;
 
-/// Gets and browses with a selector that are under way at once. Beyond: 9004. Those that wait at the end of their queue do not
-/// count.
-pub(crate) const SELECTIONS_MAX: usize = 1_024;
+/// Walks whose rows are being read at once. Further ones wait for their turn.
+pub(crate) const SELECTION_READS_MAX: usize = 32;
+
+/// Messages that all walks together pass in one step before the others pause.
+pub(crate) const SELECTIONS_STEP_MAX: usize = 2_000;
+
+/// Notes of single messages to walks in one step, beyond [`SELECTION_FEW_WALKS`] for each message. The other messages are noted as spans.
+pub(crate) const SELECTION_NOTES_MAX: usize = 4_000;
+
+/// A number of walks on one queue for which separate work on each message is still cheap.
+pub(crate) const SELECTION_FEW_WALKS: usize = 8;
+
+/// Different sets of field names by which the selectors of one queue are indexed. Each costs every message a lookup.
+pub(crate) const SELECTOR_SHAPES_MAX: usize = 16;
 
 /// Messages that one get or browse with a selector judges before operators are told.
 pub(crate) const SELECTION_REPORTED: u64 = 10_000;

@@ -28,6 +28,7 @@ mod reservations;
 pub(crate) mod saved_messages;
 pub(crate) mod spill;
 mod sync_delay;
+mod ticks;
 mod unstored;
 
 use std::collections::VecDeque;
@@ -368,6 +369,7 @@ impl EngineThread {
                 }
             }
             self.polling.end_batch();
+            self.continue_walks();
             self.purge_if_due();
         }
     }
@@ -415,12 +417,6 @@ impl EngineThread {
                 None => self.timer = None,
             }
         }
-    }
-
-    /// When the engine wants to be woken.
-    fn tick_due(&mut self) -> Option<Instant> {
-        let at = self.parts.engine.next_tick()?;
-        Some(crate::clock::timer(self.parts.clock.now(), at))
     }
 
     /// What has arrived already.

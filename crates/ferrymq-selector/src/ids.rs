@@ -1,5 +1,8 @@
 //! Message and correlation ids as JMS applications write them.
 
+use ferrymq_types::MessageDescriptor;
+use ferrymq_types::amqp::{Id, JmsView};
+
 use crate::condition::{Comparison, Condition, Operand};
 use crate::value::Value;
 
@@ -14,9 +17,44 @@ pub(crate) fn is_id(name: &str) -> bool {
 pub(crate) fn same_id(a: &str, b: &str) -> bool {
     let is_notation_of = |qpid: &str, ibm: &str| {
         let digits = qpid.strip_prefix(BINARY).zip(ibm.strip_prefix("ID:"));
-        digits.is_some_and(|(a, b)| a.eq_ignore_ascii_case(b))
+        digits.is_some_and(|(a, b)| a.eq_ignore_ascii_case(b) && is_hex(a))
     };
     a == b || is_notation_of(a, b) || is_notation_of(b, a)
+}
+
+fn is_hex(digits: &str) -> bool {
+    digits.len().is_multiple_of(2) && digits.bytes().all(|digit| digit.is_ascii_hexdigit())
+}
+
+/// Equal for any two ids that are the [`same_id`], and usually the id's native form.
+fn id_key(text: &str) -> [u8; 24] {
+    let digits = text.strip_prefix("ID:").filter(|digits| is_hex(digits));
+    let bytes = digits.and_then(|digits| hex::decode(digits).ok());
+    bytes
+        .map_or_else(|| Id::from_text(text), Id::Binary)
+        .to_native()
+}
+
+/// The index keys of a literal. If `JMSMessageID` or `JMSCorrelationID` equals the literal, one of these is the message's `MsgId` or
+/// `CorrelId`, or its [`message_id_key`] or [`correlation_id_key`].
+#[must_use]
+pub fn literal_id_keys(text: &str) -> [[u8; 24]; 2] {
+    [id_key(text), Id::from_text(text).to_native()]
+}
+
+/// The index key of a `JMSMessageID` that a property holds.
+#[must_use]
+pub fn message_id_key(descriptor: &MessageDescriptor) -> Option<[u8; 24]> {
+    JmsView::new(descriptor).message_id().map(id_key)
+}
+
+/// The index key of a `JMSCorrelationID` that a property holds.
+#[must_use]
+pub fn correlation_id_key(descriptor: &MessageDescriptor) -> Option<[u8; 24]> {
+    let view = JmsView::new(descriptor);
+    view.correlation_id()
+        .or_else(|| view.text("jms.Cid"))
+        .map(id_key)
 }
 
 /// The name and the literal, if one operand is an id and the other a string.

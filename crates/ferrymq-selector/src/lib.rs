@@ -29,6 +29,7 @@ mod value;
 
 pub use error::{SelectorError, SelectorErrorKind};
 pub use evaluate::Truth;
+pub use ids::{correlation_id_key, literal_id_keys, message_id_key};
 pub use like::{LIKE_PART_LENGTH_MAX, LikePattern, PatternProblem};
 pub use message::{MessageFields, PublicationFields, QueuedFields};
 pub use parse::NESTING_MAX;
@@ -74,6 +75,16 @@ impl Selector {
     #[must_use]
     pub fn requires_id(&self) -> bool {
         ids::requires_id(&self.condition)
+    }
+
+    /// Its conditions `name = literal`, alone or under `AND`, sorted by name. Fields that change while a message is queued are left out.
+    #[must_use]
+    pub fn equalities(&self) -> Vec<(&str, &Value<'static>)> {
+        let mut found = Vec::new();
+        self.condition.collect_equalities(&mut found);
+        found.retain(|(name, _)| !message::CHANGING_FIELDS.contains(name));
+        found.sort_by_key(|(name, _)| *name);
+        found
     }
 
     /// The strings that it compares `JMSCorrelationID` with.

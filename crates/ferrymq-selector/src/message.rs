@@ -8,6 +8,15 @@ use ferrymq_types::{MessageDescriptor, Persistence, PropertyValue, Timestamp};
 use crate::jms::JmsFields;
 use crate::value::{Fields, Value};
 
+/// The fields whose values change while a message stays on its queue.
+pub(crate) const CHANGING_FIELDS: [&str; 5] = [
+    "JMSExpiration",
+    "JMSRedelivered",
+    "JMSXDeliveryCount",
+    "Root.MQMD.BackoutCount",
+    "Root.MQMD.Expiry",
+];
+
 /// A message without its data. `Root.MQMD.` before a field of the descriptor, by IBM's name; JMS header names as IBM MQ maps
 /// them, or for an AMQP message as Qpid JMS shows them; any other name is a property.
 ///

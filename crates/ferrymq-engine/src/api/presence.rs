@@ -102,6 +102,10 @@ impl ConsumerFilter {
         self.selector.as_ref().map(|(text, _)| &**text)
     }
 
+    pub(crate) fn parsed_selector(&self) -> Option<&Selector> {
+        self.selector.as_ref().map(|(_, selector)| &**selector)
+    }
+
     pub(crate) const fn has_ids(&self) -> bool {
         self.correlation_id.is_some() || self.message_id.is_some() || self.group_id.is_some()
     }

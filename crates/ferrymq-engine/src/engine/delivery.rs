@@ -33,12 +33,14 @@ impl Engine {
             self.serve_browses_again(step);
             let Some(woken) = self.queues.next_woken() else {
                 if !self.queues.has_queue_facts() {
+                    self.requests.note_spans();
+                    self.requests.start_reads(step);
                     return;
                 }
                 trigger_handler!(self).fire_checks(step);
                 continue;
             };
-            self.requests.note_walks(woken);
+            self.requests.note_walks(&self.bodies, &self.queues, woken);
             if woken.is_offer {
                 self.serve_offer(step, woken);
                 continue;
@@ -88,7 +90,7 @@ impl Engine {
     /// Offers a message that became available to the waiting gets, in order of arrival.
     fn serve_gets(&mut self, step: &mut Step<'_>, woken: Woken) {
         let mut last = None;
-        while let Some((arrival, id)) = self.queues.next_waiter(woken, last) {
+        while let Some((arrival, id)) = self.queues.next_waiter(&self.bodies, woken, last) {
             last = Some(arrival);
             if let Some(Pending::Get(mut p)) = self.requests.resume(&mut self.queues, id) {
                 p.note(woken.key);
@@ -121,7 +123,7 @@ impl Engine {
             return;
         }
         let mut last = None;
-        while let Some((arrival, id)) = self.queues.next_browser(woken, last) {
+        while let Some((arrival, id)) = self.queues.next_browser(&self.bodies, woken, last) {
             last = Some(arrival);
             if let Some(Pending::Browse(mut p)) = self.requests.resume(&mut self.queues, id) {
                 p.note(woken.key);
@@ -318,7 +320,8 @@ impl Engine {
 
     /// Goes on with the walks that paused.
     pub(super) fn go_on_walking(&mut self, step: &mut Step<'_>) {
-        for id in self.requests.take_paused() {
+        self.requests.begin_round();
+        while let Some(id) = self.requests.next_turn() {
             if let Some(pending) = self.requests.resume(&mut self.queues, id) {
                 self.go_on(step, id, pending);
             }

@@ -101,6 +101,7 @@ impl Engine {
     /// Takes one input and appends what is to be done. `now` may stand still or go back: nothing is early for it.
     pub fn step(&mut self, now: Timestamp, input: Input, effects: &mut Vec<Effect>) {
         self.clamp(now);
+        self.requests.begin_step();
         self.queues.renew_purge_page();
         let mut step = Step { now, effects };
         match input {

@@ -47,6 +47,12 @@ impl Engine {
         self.queues.pause_purges(is_paused);
     }
 
+    /// Whether gets or browses are part of the way through a queue, and continue with the next tick.
+    #[must_use]
+    pub fn has_paused_walks(&self) -> bool {
+        self.requests.has_paused()
+    }
+
     pub(super) fn tick(&mut self, step: &mut Step<'_>) {
         queue_admin_handler!(self).continue_purges(step);
         move_handler!(self).scan_expiry(step);

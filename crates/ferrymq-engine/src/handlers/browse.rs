@@ -23,7 +23,7 @@ use crate::dead_letters::DeadLetters;
 use crate::handlers::readers::reader_handler;
 use crate::limits::MARKS_STEP_MAX;
 use crate::queues::{Queues, Wanted};
-use crate::requests::{Pending, PendingBrowse, Requests, Walk, Walked, report_walk, walk_on};
+use crate::requests::{Pending, PendingBrowse, Requests, Walk, Walked, report_walk};
 use crate::work::BTreeSet;
 
 handler! {
@@ -123,9 +123,6 @@ impl BrowseHandler<'_> {
                 .map_err(|reason| Failure::of(reason, &name))?,
             Some(_) => None,
         };
-        if selector.is_some() {
-            self.requests.check_walks(&name)?;
-        }
         let key = |cursor| self.queues.get(queue).map(|q| q.key_of_cursor(cursor));
         let from = after.and_then(key);
         Ok(Box::new(PendingBrowse {
@@ -134,7 +131,7 @@ impl BrowseHandler<'_> {
             queue,
             wanted,
             moves,
-            walk: selector.map(|selector| Box::new(Walk::new(selector, from))),
+            walk: selector.map(|selector| Box::new(Walk::new(selector, &wanted, from))),
             from,
             after: from,
             rejected: BTreeSet::new(),
@@ -174,9 +171,8 @@ impl BrowseHandler<'_> {
             let found = match (p.only, p.walk.as_deref_mut()) {
                 (None, None) => q.find(&p.wanted, p.after, &p.rejected),
                 (None, Some(walk)) => {
-                    match walk_on(
-                        self.bodies,
-                        self.queues,
+                    match self.requests.walk_on(
+                        (&*self.bodies, &*self.queues),
                         step.now,
                         p.queue,
                         &p.wanted,
@@ -227,8 +223,8 @@ impl BrowseHandler<'_> {
             let Some(message) = self.bodies.get(key.sequence).cloned() else {
                 // Not locked: who gets it meanwhile may have it.
                 self.requests.fetch(step, id, p.queue, key.sequence);
-                if p.walk.is_some() {
-                    self.requests.track_walk(p.queue, id);
+                if let Some(walk) = &p.walk {
+                    self.requests.track_walk(p.queue, id, walk);
                 }
                 self.requests.wait(id, Pending::Browse(p));
                 return Looked::Done(Lock::Stays);
@@ -271,7 +267,8 @@ impl BrowseHandler<'_> {
         };
         p.waiting = Some((until, arrival));
         if let Some(q) = self.queues.get_mut(p.queue) {
-            q.browsers_mut().insert(&p.wanted, arrival, id);
+            let equality = p.walk.as_deref().and_then(Walk::equality);
+            q.browsers_mut().insert(&p.wanted, equality, arrival, id);
         }
         self.requests.wait_until(until, id, Pending::Browse(p));
         lock

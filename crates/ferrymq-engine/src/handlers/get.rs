@@ -27,7 +27,7 @@ use crate::jobs::Jobs;
 use crate::journal::Journal;
 use crate::queues::{Cause, Queues, Reach, Watched};
 use crate::redistribution::Redistribution;
-use crate::requests::{Pending, PendingGet, Requests, Walked, report_walk, walk_on};
+use crate::requests::{Pending, PendingGet, Requests, Walk, Walked, report_walk};
 use crate::routes::Routes;
 use crate::transactions::Transactions;
 use crate::work::BTreeSet;
@@ -131,9 +131,6 @@ impl GetHandler<'_> {
             self.requests
                 .walk_of_get((queue, connection), &get, &wanted, selector)
         });
-        if walk.is_some() {
-            self.requests.check_walks(&name)?;
-        }
         // Free for a moment: within this step nobody else is served.
         let lock = get
             .source
@@ -178,9 +175,8 @@ impl GetHandler<'_> {
         let found = match (p.only, p.walk.as_deref_mut()) {
             (None, None) => q.find(&p.wanted, None, &p.rejected),
             (None, Some(walk)) => {
-                let walked = walk_on(
-                    self.bodies,
-                    self.queues,
+                let walked = self.requests.walk_on(
+                    (&*self.bodies, &*self.queues),
                     step.now,
                     p.queue,
                     &p.wanted,
@@ -272,8 +268,8 @@ impl GetHandler<'_> {
             }
             self.queues.hide(p.queue, sequence, State::Fetching);
             let fetch = self.requests.fetch(step, id, p.queue, sequence);
-            if p.walk.is_some() {
-                self.requests.track_walk(p.queue, id);
+            if let Some(walk) = &p.walk {
+                self.requests.track_walk(p.queue, id, walk);
             } else if p.wanted.is_any() || p.get.logical_order {
                 self.queues.read_ahead(self.bodies, step, p.queue, key);
             }
@@ -323,7 +319,8 @@ impl GetHandler<'_> {
         };
         p.waiting = Some((until, arrival));
         if let Some(q) = self.queues.get_mut(p.queue) {
-            q.waiters_mut().insert(&p.wanted, arrival, id);
+            let equality = p.walk.as_deref().and_then(Walk::equality);
+            q.waiters_mut().insert(&p.wanted, equality, arrival, id);
         }
         self.events
             .opened_for_input(self.queues, p.queue, Cause::Missed);

@@ -25,9 +25,24 @@ handler! {
 
 impl ReaderHandler<'_> {
     pub(crate) fn end_reads_of(&mut self, step: &mut Step<'_>, queue: ObjectId) {
-        self.end_reads(step, |reader| {
-            (reader.queue == queue).then(|| ReasonCode::Q_DELETED.into())
-        });
+        let ids = self.requests.of_queue(queue).into_iter();
+        self.fail_reads(
+            step,
+            ids.map(|id| (id, ReasonCode::Q_DELETED.into())).collect(),
+        );
+    }
+
+    pub(crate) fn end_reads_through(
+        &mut self,
+        step: &mut Step<'_>,
+        connection: ConnectionId,
+        handle: HandleId,
+    ) {
+        let ids = self.requests.of_handle(connection, handle).into_iter();
+        self.fail_reads(
+            step,
+            ids.map(|id| (id, ReasonCode::HOBJ_ERROR.into())).collect(),
+        );
     }
 
     /// Ends gets and browses that are under way, as `failure` says.

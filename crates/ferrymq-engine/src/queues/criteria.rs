@@ -16,12 +16,34 @@ pub(crate) enum Reach {
     ById(Option<UnitOfWorkId>),
 }
 
+/// `JMSMessageID` or `JMSCorrelationID`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum JmsId {
+    Message,
+    Correlation,
+}
+
+impl JmsId {
+    /// The hashes that a message is indexed by. 0 is none.
+    pub(super) fn hashes(self, entry: &Entry) -> [u32; 2] {
+        match self {
+            Self::Message => [
+                hash_id(entry.message_id.as_bytes()),
+                entry.aliases.message_id,
+            ],
+            Self::Correlation => [entry.correlation, entry.aliases.correlation],
+        }
+    }
+}
+
 /// Which messages are wanted, ready to be looked up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Wanted {
     pub(crate) ids: MatchIds,
     pub(crate) message_id: Option<u32>,
     pub(crate) correlation: Option<u32>,
+    /// A selector matches only messages whose id has one of these hashes.
+    pub(crate) selected: Option<(JmsId, [u32; 2])>,
     /// Of messages in groups only those whose group is all there. `MQGMO_ALL_MSGS_AVAILABLE`.
     pub(crate) complete: bool,
     pub(crate) reach: Reach,
@@ -40,6 +62,7 @@ impl Wanted {
             ids,
             message_id: ids.message_id.map(|id| hash_id(id.as_bytes())),
             correlation: ids.correlation_id.map(|id| hash_id(id.as_bytes())),
+            selected: None,
             complete: false,
             reach: Reach::All,
         }
@@ -78,6 +101,9 @@ impl Wanted {
             && self
                 .correlation
                 .is_none_or(|hash| entry.correlation == hash)
+            && self
+                .selected
+                .is_none_or(|(id, hashes)| id.hashes(entry).iter().any(|it| hashes.contains(it)))
     }
 
     /// Whether the message is wanted. What is asked of its group was sure before.

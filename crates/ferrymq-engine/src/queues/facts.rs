@@ -4,12 +4,14 @@
 
 use ferrymq_types::{ObjectId, Priority, Sequence, UnitOfWorkId};
 
-use super::Queues;
 use super::performance::Watched;
 use super::trigger::Cause;
+use super::waiters::Waiters;
+use super::{QueueState, Queues};
 use crate::api::RequestId;
+use crate::bodies::Bodies;
 use crate::entry::Key;
-use crate::work::BTreeSet;
+use crate::work::{BTreeSet, counted};
 
 /// A message that became available.
 #[derive(Debug, Clone, Copy)]
@@ -74,9 +76,7 @@ impl Queues {
 
     /// Those after the first `count` that the engine has not taken yet.
     pub(crate) fn woken_since(&self, count: usize) -> impl Iterator<Item = &Woken> {
-        self.woken
-            .iter()
-            .skip(count.saturating_sub(self.woken_taken))
+        counted(self.woken.range(count.saturating_sub(self.woken_taken)..))
     }
 
     pub(crate) fn next_trigger_check(&mut self) -> Option<(ObjectId, Cause)> {
@@ -129,9 +129,14 @@ impl Queues {
     }
 
     /// The next browse, in order of arrival, that waits for a message like this one; none if it is not available any more.
-    pub(crate) fn next_browser(&self, woken: Woken, last: Option<u64>) -> Option<(u64, RequestId)> {
+    pub(crate) fn next_browser(
+        &self,
+        bodies: &Bodies,
+        woken: Woken,
+        last: Option<u64>,
+    ) -> Option<(u64, RequestId)> {
         let q = self.by_id.get(&woken.queue)?;
-        q.next_of(&q.browsers, woken.key, last)
+        q.next_of(bodies, &q.browsers, woken.key, last)
     }
 
     pub(crate) fn is_available(&self, woken: Woken) -> bool {
@@ -141,12 +146,17 @@ impl Queues {
     }
 
     /// The next get, in order of arrival, that waits for a message like this one; none if it is not available any more.
-    pub(crate) fn next_waiter(&self, woken: Woken, last: Option<u64>) -> Option<(u64, RequestId)> {
+    pub(crate) fn next_waiter(
+        &self,
+        bodies: &Bodies,
+        woken: Woken,
+        last: Option<u64>,
+    ) -> Option<(u64, RequestId)> {
         let q = self.by_id.get(&woken.queue)?;
         if q.waiters.is_empty() || (!q.waiters.has_gets_by_id() && q.is_blocked(woken.key)) {
             return None;
         }
-        q.next_of(&q.waiters, woken.key, last)
+        q.next_of(bodies, &q.waiters, woken.key, last)
     }
 
     /// Something may have made the trigger of a queue due: it is looked at before the step ends.
@@ -163,5 +173,30 @@ impl Queues {
         {
             arrival.unit = Some(unit);
         }
+    }
+}
+
+impl QueueState {
+    /// The next of those who wait, in order of arrival, that may want the message at this place; none if it cannot be had.
+    fn next_of(
+        &self,
+        bodies: &Bodies,
+        waiters: &Waiters,
+        key: Key,
+        last: Option<u64>,
+    ) -> Option<(u64, RequestId)> {
+        if waiters.is_empty() {
+            return None;
+        }
+        let entry = self.available(key)?;
+        let complete = entry.group.is_none_or(|member| self.is_complete(&member));
+        let next = waiters.next(&entry, complete, last);
+        if !waiters.has_selected() {
+            return next;
+        }
+        let message = bodies.get(key.sequence).map(|message| &**message);
+        let unit = self.keys.as_ref().and_then(|keys| keys.reserved_for(key));
+        let selected = waiters.next_selected(&entry, message, unit, last);
+        next.into_iter().chain(selected).min()
     }
 }

@@ -32,6 +32,7 @@ mod queue;
 mod read_ahead;
 mod ready_index;
 mod recovery;
+mod selector_index;
 mod statistics;
 mod subscription_policy;
 mod suspects;
@@ -61,6 +62,7 @@ pub(crate) use performance::Watched;
 pub(crate) use policy::Place;
 pub(crate) use purges::PurgeWaiter;
 pub(crate) use queue::QueueState;
+pub(crate) use selector_index::{Equality, SelectorIndex};
 pub(crate) use trigger::{Cause, ChannelCause, Fired};
 
 #[derive(Debug, Default)]

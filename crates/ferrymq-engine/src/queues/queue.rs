@@ -22,7 +22,7 @@ use super::ready_index::RestingMessages;
 use super::suspects::Suspects;
 use super::trigger::Trigger;
 use super::waiters::Waiters;
-use crate::api::{Cursor, InputUse, RequestId, State};
+use crate::api::{Cursor, InputUse, State};
 use crate::entry::{Entry, Key, Member};
 use crate::ordered::Ordered;
 use crate::work::{BTreeMap, BTreeSet};
@@ -675,21 +675,6 @@ impl QueueState {
             grouped.is_complete(member.group)
                 && !(self.is_purging() && grouped.has_part_up_to(member.group, self.purged_up_to))
         })
-    }
-
-    /// The next of those who wait, in order of arrival, that may want the message at this place; none if it cannot be had.
-    pub(crate) fn next_of(
-        &self,
-        waiters: &Waiters,
-        key: Key,
-        last: Option<u64>,
-    ) -> Option<(u64, RequestId)> {
-        if waiters.is_empty() {
-            return None;
-        }
-        let entry = self.available(key)?;
-        let complete = entry.group.is_none_or(|member| self.is_complete(&member));
-        waiters.next(&entry, complete, last)
     }
 
     /// All messages in the order of their sequences, from one on.

@@ -2,16 +2,16 @@
 //!
 //! About 69 bytes for a message, whatever its priority and length: 56 of its record and 12 for its message id; 12 more for a
 //! correlation id, and 5 more for each of them that is random (measured by the example `engine_cost`). One that expires takes
-//! 16 more here, and 24 in the order of expiry; one that was backed out or moved 24. Nothing here looks at more than one chunk
-//! or two of [`Ordered`].
+//! 16 more here, and 24 in the order of expiry; one that was backed out or moved 24; one with [`IdAliases`] about 30.
+//! Nothing here looks at more than one chunk or two of [`Ordered`].
 
 use std::ops::Bound;
 
 use ferrymq_types::{BodyId, MessageId, Persistence, Position, Priority, Sequence, Timestamp};
 
-use super::criteria::Wanted;
+use super::criteria::{JmsId, Wanted};
 use crate::api::State;
-use crate::entry::{Entry, Key, hash_id, usual_body};
+use crate::entry::{Entry, IdAliases, Key, hash_id, usual_body};
 use crate::ordered::Ordered;
 use crate::work::BTreeSet;
 
@@ -48,6 +48,9 @@ const FAILED: u8 = 16;
 
 /// See [`Entry::is_demoted`].
 const DEMOTED: u8 = 32;
+
+/// It has [`IdAliases`].
+const ALIASED: u8 = 64;
 
 /// What few messages have.
 #[derive(Debug, Clone, Copy)]
@@ -88,6 +91,8 @@ pub(crate) struct RestingMessages {
     ranks: [Ordered<Sequence, Resting>; RANKS],
     special: Ordered<Sequence, Special>,
     expires_at: Ordered<Sequence, Timestamp>,
+    aliases: Ordered<Sequence, IdAliases>,
+    /// Both have the aliases too.
     by_message_id: Ordered<Filed, ()>,
     by_correlation: Ordered<Filed, ()>,
 }
@@ -106,11 +111,19 @@ impl RestingMessages {
         if entry.correlation != 0 {
             self.by_correlation.insert(file(entry.correlation, key), ());
         }
+        if entry.aliases.message_id != 0 {
+            self.by_message_id
+                .insert(file(entry.aliases.message_id, key), ());
+        }
+        if entry.aliases.correlation != 0 {
+            self.by_correlation
+                .insert(file(entry.aliases.correlation, key), ());
+        }
     }
 
     /// Files all messages by their ids: at once that is several times cheaper than one by one, where ids are random.
     pub(super) fn file_all(&mut self) {
-        let file_by = |hash: fn(&Resting) -> u32| {
+        let file_by = |hash: fn(&Resting) -> u32, alias: fn(&IdAliases) -> u32| {
             let mut all = Vec::with_capacity(self.len());
             for (map, rank) in self.ranks.iter().zip(0..) {
                 let hashed = map
@@ -122,6 +135,10 @@ impl RestingMessages {
                         .map(|(hash, key)| file(hash, key)),
                 );
             }
+            let aliased = self.aliases.iter().filter(|(_, it)| alias(it) != 0);
+            all.extend(
+                aliased.filter_map(|(sequence, it)| Some(file(alias(it), self.locate(sequence)?))),
+            );
             all.sort_unstable();
             let mut index = Ordered::default();
             for filed in all {
@@ -129,8 +146,8 @@ impl RestingMessages {
             }
             index
         };
-        let by_message_id = file_by(|resting| hash_id(resting.message_id.as_bytes()));
-        let by_correlation = file_by(|resting| resting.correlation);
+        let by_message_id = file_by(|it| hash_id(it.message_id.as_bytes()), |it| it.message_id);
+        let by_correlation = file_by(|it| it.correlation, |it| it.correlation);
         (self.by_message_id, self.by_correlation) = (by_message_id, by_correlation);
     }
 
@@ -148,6 +165,7 @@ impl RestingMessages {
             Persistence::NonPersistent => 0,
         };
         let [_, _, a, b, c, d, e, f] = entry.put_time.as_millis().min((1 << 48) - 1).to_be_bytes();
+        let is_aliased = entry.aliases != IdAliases::default();
         let resting = Resting {
             position: entry.position,
             message_id: entry.message_id,
@@ -167,6 +185,7 @@ impl RestingMessages {
                 } else {
                     0
                 }
+                | if is_aliased { ALIASED } else { 0 }
                 | if entry.is_demoted { DEMOTED } else { 0 }
                 | if entry.failed { FAILED } else { 0 },
         };
@@ -174,6 +193,9 @@ impl RestingMessages {
             return;
         };
         rank.insert(key.sequence, resting);
+        if is_aliased {
+            self.aliases.insert(key.sequence, entry.aliases);
+        }
         if !usual {
             self.special.insert(key.sequence, special);
         }
@@ -206,7 +228,16 @@ impl RestingMessages {
         if resting.correlation != 0 {
             self.by_correlation.remove(file(resting.correlation, key));
         }
-        Some(entry_of(sequence, &resting, special, expires_at))
+        let aliases = if resting.marks & ALIASED == 0 {
+            None
+        } else {
+            self.aliases.remove(sequence)
+        };
+        if let Some(aliases) = aliases {
+            self.by_message_id.remove(file(aliases.message_id, key));
+            self.by_correlation.remove(file(aliases.correlation, key));
+        }
+        Some(entry_of(sequence, &resting, special, expires_at, aliases))
     }
 
     pub(crate) fn get(&self, sequence: Sequence) -> Option<Entry> {
@@ -245,7 +276,12 @@ impl RestingMessages {
         } else {
             self.expires_at.get(sequence).copied()
         };
-        entry_of(sequence, resting, special, expires_at)
+        let aliases = if resting.marks & ALIASED == 0 {
+            None
+        } else {
+            self.aliases.get(sequence).copied()
+        };
+        entry_of(sequence, resting, special, expires_at, aliases)
     }
 
     /// The first message behind `after` that may be wanted and is none of `not`.
@@ -270,7 +306,15 @@ impl RestingMessages {
         match (wanted.message_id, wanted.correlation) {
             (Some(hash), _) => self.find_filed(&self.by_message_id, hash, wanted, after, fits),
             (None, Some(hash)) => self.find_filed(&self.by_correlation, hash, wanted, after, fits),
-            (None, None) => self.keys(after).find(fits),
+            (None, None) => {
+                let (index, hashes) = match wanted.selected {
+                    None => return self.keys(after).find(fits),
+                    Some((JmsId::Message, hashes)) => (&self.by_message_id, hashes),
+                    Some((JmsId::Correlation, hashes)) => (&self.by_correlation, hashes),
+                };
+                let first = |hash| self.find_filed(index, hash, wanted, after, fits);
+                hashes.into_iter().filter_map(first).min()
+            }
         }
     }
 
@@ -369,13 +413,18 @@ impl RestingMessages {
             ranks,
             special,
             expires_at,
+            aliases,
             ..
         } = all;
         ranks.into_iter().flat_map(Ordered::into_iter).map({
             move |(sequence, resting)| {
                 let special = special.get(sequence).copied();
                 let expires_at = expires_at.get(sequence).copied();
-                (sequence, entry_of(sequence, &resting, special, expires_at))
+                let aliases = aliases.get(sequence).copied();
+                (
+                    sequence,
+                    entry_of(sequence, &resting, special, expires_at, aliases),
+                )
             }
         })
     }
@@ -393,6 +442,7 @@ fn entry_of(
     resting: &Resting,
     special: Option<Special>,
     expires_at: Option<Timestamp>,
+    aliases: Option<IdAliases>,
 ) -> Entry {
     let persistence = if resting.marks & PERSISTENT == 0 {
         Persistence::NonPersistent
@@ -407,6 +457,7 @@ fn entry_of(
     Entry {
         message_id: resting.message_id,
         correlation: resting.correlation,
+        aliases: aliases.unwrap_or_default(),
         body: special.body,
         position: resting.position,
         expires_at,

@@ -13,7 +13,7 @@ use crate::api::{Presence, Step};
 use crate::catalog::Catalog;
 use crate::connections::Connections;
 use crate::limits::{MOVE_REST, PRESENCE_INTERVAL};
-use crate::queues::{Queues, Wanted};
+use crate::queues::{Equality, Queues, Wanted};
 use crate::requests::{Pending, Requests};
 use crate::routes::Routes;
 use crate::transactions::Transactions;
@@ -194,8 +194,13 @@ impl Redistribution {
         for (filter, readiness) in self.peers.consumers(queue.name()) {
             if filter.has_ids() {
                 lookups.push(Wanted::new(filter.ids()));
-            } else {
-                searches |= Some(*readiness) > keeps_all;
+            } else if Some(*readiness) > keeps_all {
+                let mut wanted = Wanted::new(filter.ids());
+                wanted.selected = filter
+                    .parsed_selector()
+                    .and_then(|it| Equality::of(it)?.id());
+                searches |= wanted.selected.is_none();
+                lookups.extend(wanted.selected.map(|_| wanted));
             }
         }
         let purpose = if self.is_suspended && self.peers.is_offered(queue.name()) {

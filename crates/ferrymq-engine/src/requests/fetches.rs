@@ -70,7 +70,7 @@ pub(crate) struct Fetching {
 }
 
 impl Requests {
-    fn next_fetch(&mut self) -> FetchId {
+    pub(super) fn next_fetch(&mut self) -> FetchId {
         self.last_fetch = self.last_fetch.saturating_add(1);
         FetchId(self.last_fetch)
     }
@@ -123,6 +123,7 @@ impl Requests {
 
     /// Ends a read of rows. `None` if it was cancelled.
     pub(crate) fn take_row_read(&mut self, fetch: FetchId) -> Option<RowsFor> {
+        self.started_reads.remove(&fetch);
         self.row_reads.remove(&fetch)
     }
 

@@ -8,31 +8,44 @@
 mod fetches;
 mod pending;
 mod selection;
+mod walk;
 
-use ferrymq_types::{ObjectId, Timestamp};
+use ferrymq_types::{ObjectId, Sequence, Timestamp};
 
 use crate::api::{ConnectionId, FetchId, HandleId, RequestId};
-use crate::queues::{Cause, Queues};
+use crate::entry::Key;
+use crate::queues::{Cause, Queues, SelectorIndex};
 use crate::work::{BTreeMap, BTreeSet};
 use fetches::Fetching;
-use selection::Parked;
+use selection::{Parked, Walker};
 
 pub(crate) use fetches::{FetchedFor, LeavingRead, RowsFor};
 pub(crate) use pending::{
     Chosen, Pending, PendingBrowse, PendingDeadLetter, PendingGet, PendingMove, PendingRetained,
     Reader, Recipient, SenderGet,
 };
-pub(crate) use selection::{Walk, Walked, report_walk, walk_on};
+pub(crate) use walk::{Walk, Walked, report_walk};
 
 #[derive(Debug, Default)]
 pub(crate) struct Requests {
     pending: BTreeMap<RequestId, Pending>,
-    pending_by_connection: BTreeSet<(ConnectionId, RequestId)>,
+    pending_by_connection: BTreeSet<(ConnectionId, Option<HandleId>, RequestId)>,
+    pending_by_queue: BTreeSet<(ObjectId, RequestId)>,
     fetches: BTreeMap<FetchId, Fetching>,
     waits: BTreeSet<(Timestamp, RequestId)>,
-    /// Selector walks that wait for the store or the next tick.
-    walks: BTreeSet<(ObjectId, RequestId)>,
+    /// Selector walks that are parked, or wait for the store or for their turn.
+    walks: BTreeMap<ObjectId, SelectorIndex<Walker>>,
+    /// Paused requests that continue in this round, and in the next.
+    round: BTreeSet<RequestId>,
     paused: BTreeSet<RequestId>,
+    /// Row reads of walks that the store has been asked for, and those that wait for their turn.
+    started_reads: BTreeSet<FetchId>,
+    queued_reads: BTreeMap<FetchId, (ObjectId, Vec<Sequence>)>,
+    /// Messages that walks have passed in this step, and notes that they were given.
+    walked: usize,
+    noted: usize,
+    /// The first and last message, by queue and rank, that `walks` have no note of yet. Empty between steps.
+    spans: BTreeMap<(ObjectId, u8), (Key, Key)>,
     /// Walks of consumers that have been given messages and have not asked again.
     parked: BTreeMap<(ObjectId, ConnectionId, HandleId), Parked>,
     row_reads: BTreeMap<FetchId, RowsFor>,
@@ -50,7 +63,7 @@ impl Requests {
     pub(crate) fn next_tick(&self) -> Option<Timestamp> {
         [
             self.waits.first().map(|(until, _)| *until),
-            (!self.paused.is_empty()).then_some(Timestamp::ZERO),
+            self.has_paused().then_some(Timestamp::ZERO),
         ]
         .into_iter()
         .flatten()
@@ -79,8 +92,25 @@ impl Requests {
         &self,
         connection: ConnectionId,
     ) -> impl Iterator<Item = RequestId> {
-        let all = (connection, RequestId(0))..=(connection, RequestId(u64::MAX));
-        self.pending_by_connection.range(all).map(|(_, id)| *id)
+        let last = (connection, Some(HandleId(u64::MAX)), RequestId(u64::MAX));
+        let all = (connection, None, RequestId(0))..=last;
+        self.pending_by_connection.range(all).map(|(.., id)| *id)
+    }
+
+    /// The gets and browses through a handle.
+    pub(crate) fn of_handle(&self, connection: ConnectionId, handle: HandleId) -> Vec<RequestId> {
+        let at = |id| (connection, Some(handle), RequestId(id));
+        let all = self.pending_by_connection.range(at(0)..=at(u64::MAX));
+        all.map(|(.., id)| *id).collect()
+    }
+
+    /// The gets and browses of a queue.
+    pub(crate) fn of_queue(&self, queue: ObjectId) -> Vec<RequestId> {
+        let all = (queue, RequestId(0))..=(queue, RequestId(u64::MAX));
+        self.pending_by_queue
+            .range(all)
+            .map(|(_, id)| *id)
+            .collect()
     }
 
     pub(crate) fn shift_waits(&mut self, shift: impl Fn(Timestamp) -> Timestamp + Copy) {
@@ -105,7 +135,8 @@ impl Requests {
 
     pub(crate) fn wait(&mut self, id: RequestId, pending: Pending) {
         self.pending_by_connection
-            .insert((pending.connection(), id));
+            .insert((pending.connection(), pending.handle(), id));
+        self.pending_by_queue.insert((pending.queue(), id));
         self.pending.insert(id, pending);
     }
 
@@ -114,13 +145,15 @@ impl Requests {
         let mut pending = self.pending.remove(&id)?;
         self.wake_walk(id, &mut pending);
         self.pending_by_connection
-            .remove(&(pending.connection(), id));
+            .remove(&(pending.connection(), pending.handle(), id));
+        self.pending_by_queue.remove(&(pending.queue(), id));
         match &pending {
             Pending::Get(p) => {
                 if let Some((until, arrival)) = p.waiting {
                     self.waits.remove(&(until, id));
                     if let Some(q) = queues.get_mut(p.queue) {
-                        q.waiters_mut().remove(&p.wanted, arrival, id);
+                        let equality = p.walk.as_deref().and_then(Walk::equality);
+                        q.waiters_mut().remove(&p.wanted, equality, arrival, id);
                         queues.check_trigger(p.queue, Cause::Closed);
                     }
                 }
@@ -134,7 +167,8 @@ impl Requests {
                 if let Some((until, arrival)) = p.waiting {
                     self.waits.remove(&(until, id));
                     if let Some(q) = queues.get_mut(p.queue) {
-                        q.browsers_mut().remove(&p.wanted, arrival, id);
+                        let equality = p.walk.as_deref().and_then(Walk::equality);
+                        q.browsers_mut().remove(&p.wanted, equality, arrival, id);
                     }
                 }
             }

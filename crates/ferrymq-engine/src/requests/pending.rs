@@ -7,7 +7,7 @@ use ferrymq_types::{
     Timestamp,
 };
 
-use super::selection::Walk;
+use super::walk::Walk;
 use crate::api::{
     Browse, ConnectionId, Cursor, FetchId, Get, Got, HandleId, Move, Operation, Subscribed,
 };
@@ -80,7 +80,7 @@ impl PendingBrowse {
     /// A message became available.
     pub(crate) fn note(&mut self, key: Key) {
         if let Some(walk) = self.walk.as_deref_mut() {
-            walk.note(key, &self.wanted);
+            walk.note(key, key, &self.wanted);
         }
     }
 
@@ -159,11 +159,21 @@ impl Pending {
         }
     }
 
+    /// The handle that a get or a browse reads through.
+    pub(super) fn handle(&self) -> Option<HandleId> {
+        self.reader()?.handle
+    }
+
     /// Its walk, if it has a selector.
     pub(crate) fn walk(&mut self) -> Option<&mut Walk> {
+        self.search().map(|(walk, _)| walk)
+    }
+
+    /// Its walk, and its other criteria.
+    pub(super) fn search(&mut self) -> Option<(&mut Walk, &Wanted)> {
         match self {
-            Self::Get(p) => p.walk.as_deref_mut(),
-            Self::Browse(p) => p.walk.as_deref_mut(),
+            Self::Get(p) => Some((p.walk.as_deref_mut()?, &p.wanted)),
+            Self::Browse(p) => Some((p.walk.as_deref_mut()?, &p.wanted)),
             Self::SenderGet(_) | Self::DeadLetter(_) | Self::Move(_) | Self::Retained(_) => None,
         }
     }
@@ -248,7 +258,7 @@ impl PendingGet {
     /// A message became available.
     pub(crate) fn note(&mut self, key: Key) {
         if let Some(walk) = self.walk.as_deref_mut() {
-            walk.note(key, &self.wanted);
+            walk.note(key, key, &self.wanted);
         }
     }
 }

@@ -25,7 +25,7 @@ fn numbered(number: i32) -> Put {
     put
 }
 
-fn open(w: &mut World, selector: &str) -> HandleId {
+pub(super) fn open(w: &mut World, selector: &str) -> HandleId {
     let open = Request::Open {
         name: ObjectName::local(queue_name("A")),
         options: OpenOptions {

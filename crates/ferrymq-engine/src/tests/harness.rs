@@ -240,6 +240,8 @@ pub(super) struct World {
     pub(super) disk_full: Option<ReasonCode>,
     /// Whether reads are answered, and spills confirmed, at once.
     pub(super) reads: bool,
+    /// Whether [`Self::check`] follows each step. It adds to the counted work.
+    pub(super) is_checked: bool,
     pub(super) damaged: BTreeSet<(ObjectId, Sequence)>,
     pub(super) next_request: u64,
     epoch: Epoch,
@@ -275,6 +277,7 @@ impl World {
             spills: VecDeque::new(),
             disk_full: None,
             reads: true,
+            is_checked: true,
             damaged: BTreeSet::new(),
             next_request: 1,
             epoch,
@@ -431,7 +434,9 @@ impl World {
                 Effect::Report { after, event } => self.events.push((after, event)),
             }
         }
-        self.check();
+        if self.is_checked {
+            self.check();
+        }
     }
 
     /// Answers the oldest read.

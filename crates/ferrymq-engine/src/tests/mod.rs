@@ -47,6 +47,8 @@ mod random;
 mod read_ahead;
 mod receiver;
 mod redelivery;
+mod selector_cost;
+mod selector_model;
 mod selectors;
 mod sender;
 mod settle;

@@ -12,15 +12,15 @@ use ferrymq_types::{
 use super::harness::{local, queue_name};
 use crate::MatchIds;
 use crate::api::State;
-use crate::entry::{Entry, Key, Member, hash_id};
+use crate::entry::{Entry, IdAliases, Key, Member, hash_id};
 use crate::queues::{QueueState, Wanted};
 use crate::work::BTreeSet;
 
 /// xorshift64.
-struct Chance(u64);
+pub(super) struct Chance(pub(super) u64);
 
 impl Chance {
-    fn below(&mut self, n: u64) -> u64 {
+    pub(super) fn below(&mut self, n: u64) -> u64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
         self.0 ^= self.0 << 17;
@@ -65,6 +65,10 @@ impl Checked {
             correlation: match chance.below(2) {
                 0 => 0,
                 _ => hash_id(&id(chance.below(100))),
+            },
+            aliases: IdAliases {
+                message_id: u32::from(self.next.is_multiple_of(5)),
+                correlation: u32::from(self.next.is_multiple_of(7)),
             },
             body: match (persistent, moved) {
                 (false, _) => BodyId::ZERO,

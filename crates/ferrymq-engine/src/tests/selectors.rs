@@ -15,12 +15,12 @@ use crate::{
     Put, Reply, Request, RequestId, Source,
 };
 
-fn selector(text: &str) -> Option<Arc<Selector>> {
+pub(super) fn selector(text: &str) -> Option<Arc<Selector>> {
     Some(Arc::new(Selector::parse(text).unwrap()))
 }
 
 /// A message with its text as the property `colour`.
-fn coloured(colour: &str) -> Put {
+pub(super) fn coloured(colour: &str) -> Put {
     let mut put = put("A", colour);
     put.persistence = Some(Persistence::Persistent);
     put.descriptor.properties = Properties::new(vec![Property {
@@ -41,7 +41,8 @@ fn red() -> Get {
 fn waiting(w: &World) -> Get {
     Get {
         wait_until: w.until(Duration::from_secs(5)),
-        ..red()
+        selector: selector("colour LIKE 'red'"),
+        ..get("A")
     }
 }
 
@@ -66,7 +67,7 @@ fn everywhere(check: impl Fn(World)) {
 }
 
 /// Lets the engine tick as long as it wants to at once.
-fn settle(w: &mut World) {
+pub(super) fn settle(w: &mut World) {
     while w.engine.next_tick().is_some_and(|due| due <= w.now) {
         w.pass(Duration::ZERO);
     }

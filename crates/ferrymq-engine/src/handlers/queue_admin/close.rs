@@ -37,10 +37,7 @@ impl QueueAdminHandler<'_> {
             self.requests.forget_parked(queue, connection, handle);
         }
         if closed.options.input.is_some() || closed.options.browse {
-            reader_handler!(self).end_reads(step, |reader| {
-                let through = reader.connection == connection && reader.handle == Some(handle);
-                through.then(|| ReasonCode::HOBJ_ERROR.into())
-            });
+            reader_handler!(self).end_reads_through(step, connection, handle);
         }
         if let Some(queue) = queue.filter(|_| closed.options.browse) {
             self.queues

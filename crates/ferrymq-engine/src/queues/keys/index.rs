@@ -288,6 +288,11 @@ impl KeyIndex {
             .is_some_and(|state| state.offer.is_none_or(|offer| offer.place != place))
     }
 
+    /// The unit of work for which the next message of this message's key is reserved.
+    pub(in crate::queues) fn reserved_for(&self, place: Key) -> Option<UnitOfWorkId> {
+        self.state_of(place.sequence)?.offer?.to
+    }
+
     /// The available messages, if no get may take any of them; else 0.
     pub(super) fn stalled(&self) -> usize {
         if self.offers.is_empty() {

@@ -132,8 +132,11 @@ impl QueueState {
         })
     }
 
-    /// About how many messages are delivered before one that is put now.
+    /// About how many messages are delivered before one that is put now. Waiting selectors need it at once.
     pub(crate) fn backlog_of_put(&self, descriptor: &MessageDescriptor) -> u64 {
+        if self.waiters.need_properties() {
+            return 0;
+        }
         let overtaken = self.keys.as_ref().map_or(0, |keys| {
             keys.overtaken_by(keys.slot_of_key(self.key_hash(descriptor)))
         });
@@ -142,6 +145,9 @@ impl QueueState {
 
     /// As [`Self::backlog_of_put`], for a message that has just been added.
     pub(super) fn backlog_of(&self, sequence: Sequence) -> u64 {
+        if self.waiters.need_properties() {
+            return 0;
+        }
         let overtaken = self
             .keys
             .as_ref()

@@ -26,7 +26,7 @@ fn set(w: &mut World, queue: &str, keyword: &str, value: AttributeValue) {
     });
 }
 
-pub(super) fn order_by(w: &mut World, queue: &str, property: &str) {
+pub(in crate::tests) fn order_by(w: &mut World, queue: &str, property: &str) {
     set(
         w,
         queue,
@@ -240,6 +240,31 @@ fn regression_a_selector_finds_the_successor_of_a_message_that_it_expires() {
     w.now = w.now.saturating_add(2 * SECOND);
     let second = w.ask(C1, Request::Get(next));
     assert_eq!(texts(&w, second), "a2 b1");
+}
+
+#[test]
+fn an_indexed_selector_declines_the_key_that_is_reserved_for_it() {
+    let mut w = ordered("");
+    jms(&mut w, 1, false);
+    w.put(Put {
+        priority: Some(Priority::MAX),
+        ..keyed("A", "a1")
+    });
+    let urgent = Get {
+        selector: Some(
+            ferrymq_selector::Selector::parse("JMSPriority = 9")
+                .unwrap()
+                .into(),
+        ),
+        source: get("A").source,
+        ..selecting(&mut w, Some(unit(1)))
+    };
+    let first = w.ask(C1, Request::Get(urgent.clone()));
+    let a1 = fetched(&w, first)[0];
+    settle(&mut w, 1, a1, ACKNOWLEDGE);
+    w.ask(C1, Request::Get(urgent));
+    w.put(keyed("A", "a2"));
+    assert_eq!(w.get_text("A"), "a2");
 }
 
 #[test]

@@ -8,7 +8,7 @@ mod exact_undo;
 mod foreign;
 mod jobs;
 mod keeping;
-mod keys;
+pub(super) mod keys;
 mod keys_model;
 mod last_queue;
 mod leaving;

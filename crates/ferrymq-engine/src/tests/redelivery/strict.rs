@@ -5,8 +5,12 @@ use std::sync::Arc;
 use ferrymq_selector::Selector;
 
 use super::*;
+use crate::limits::SELECTION_BEHIND_MAX;
+use crate::tests::consuming::open;
 use crate::tests::harness::correlation;
 use crate::tests::prefetch;
+use crate::tests::selector_model::consume;
+use crate::tests::selectors::{coloured, selector};
 
 fn strict() -> World {
     world("A", |p| {
@@ -32,6 +36,29 @@ fn a_get_by_correlation_id_goes_on_when_what_held_it_up_is_delivered() {
     assert!(w.got(id).is_none());
     w.pass(SECOND);
     assert_eq!(&w.got(id).unwrap().1.message.body[..], b"3");
+}
+
+#[test]
+fn a_selector_misses_nothing_of_a_large_backlog_that_a_failed_message_divides() {
+    let mut w = strict();
+    w.is_checked = false;
+    let handle = open(&mut w, "colour LIKE 'red'");
+    consume(&mut w, handle);
+    let blue = std::iter::repeat_n("blue", SELECTION_BEHIND_MAX);
+    for colour in ["red", "blue", "green", "red"].into_iter().chain(blue) {
+        w.put(coloured(colour));
+    }
+    w.begin(C1, unit(1));
+    w.get(Get {
+        syncpoint: Some(unit(1)),
+        selector: selector("colour = 'green'"),
+        ..get("A")
+    });
+    w.back_out(C1, unit(1));
+    let request = consume(&mut w, handle);
+    assert!(!w.replies.contains_key(&request));
+    w.pass(SECOND);
+    assert!(w.replies[&request].1.is_ok());
 }
 
 #[test]

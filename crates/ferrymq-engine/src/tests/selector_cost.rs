@@ -1,0 +1,232 @@
+//! The counted work of selectors, as queues get deeper and consumers more numerous.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use ferrymq_types::{ClusterName, Priority, Properties, Property, PropertyValue};
+
+use super::consuming::open;
+use super::harness::{C1, World, get, put, qmgr_name, queue_name, unit};
+use super::redistribution::{bench, pass};
+use super::selector_model::consume;
+use super::selectors::{coloured, selector, settle};
+use crate::limits::{
+    PRESENCE_INTERVAL, SELECTION_BEHIND_MAX, SELECTION_READS_MAX, SELECTIONS_STEP_MAX,
+};
+use crate::{
+    ClientRequest, CloseOption, ConsumerFilter, Get, HandleId, Input, MatchIds, Offer, Presence,
+    Put, Readiness, Reply, Request, RequestId, count_work,
+};
+
+#[track_caller]
+fn assert_flat(work: impl Fn(usize) -> usize) {
+    let (small, large) = (work(20), work(200));
+    assert!(2 * large <= 3 * small, "{small} entries became {large}");
+}
+
+pub(super) fn unchecked(is_cached: bool) -> World {
+    let mut w = World::caching(is_cached);
+    w.is_checked = false;
+    w
+}
+
+fn reply(queue: &str, n: usize) -> Put {
+    let mut reply = put(queue, "");
+    let ids = ["jms.Mid", "jms.Cid"].map(|name| Property {
+        name: name.to_owned(),
+        value: PropertyValue::String(format!("ID:r{n}")),
+    });
+    reply.descriptor.properties = Properties::new(ids.into()).unwrap();
+    reply
+}
+
+/// Waiting consumers of the colours `c0`, `c1` and so on.
+fn consumers(w: &mut World, operator: &str, count: usize) -> Vec<(HandleId, RequestId)> {
+    let consumer = |n| {
+        let handle = open(
+            w,
+            &format!("JMSDeliveryMode {operator} 'PERSISTENT' AND colour {operator} 'c{n}'"),
+        );
+        (handle, consume(w, handle))
+    };
+    (0..count).map(consumer).collect()
+}
+
+#[test]
+fn a_selector_by_id_costs_the_same_at_any_depth() {
+    for text in [
+        "JMSCorrelationID = 'ID:r0'",
+        "x IS NULL AND 'ID:r0' = JMSMessageID",
+    ] {
+        for restarts in [false, true] {
+            assert_flat(|depth| {
+                let mut w = unchecked(true);
+                for n in (0..depth).rev() {
+                    w.put(reply("A", n));
+                }
+                if restarts {
+                    w.crash();
+                }
+                count_work(|| {
+                    w.get(Get {
+                        selector: selector(text),
+                        ..get("A")
+                    })
+                })
+                .1
+            });
+        }
+    }
+}
+
+#[test]
+fn another_members_selector_by_id_costs_the_same_at_any_depth() {
+    assert_flat(|depth| {
+        let mut bench = bench();
+        bench.w.is_checked = false;
+        for n in 0..depth {
+            bench.w.put(reply("U", n));
+        }
+        let filter =
+            ConsumerFilter::new(MatchIds::default(), selector("JMSCorrelationID = 'ID:r7'"));
+        let offer = Offer {
+            room: 1_000,
+            grant: 1,
+            consumers: [(filter, Readiness::Waiting)].into(),
+            ..Offer::default()
+        };
+        let mut presence = Presence::new(ClusterName::new("C").unwrap());
+        presence.offers.insert(queue_name("U"), offer);
+        let request = ClientRequest::SetPresence(qmgr_name("QM2"), Some(Arc::new(presence)));
+        let ((), work) = count_work(|| {
+            bench.w.done(C1, Request::Client(request));
+            pass(&mut bench, PRESENCE_INTERVAL);
+        });
+        assert_eq!(bench.waiting(), [1, 0, 0]);
+        work
+    });
+}
+
+#[test]
+fn a_put_costs_the_same_beside_any_number_of_equality_selectors() {
+    assert_flat(|count| {
+        let mut w = unchecked(true);
+        let all = consumers(&mut w, "=", count);
+        // Half of them are between two requests.
+        for n in 0..count / 2 {
+            w.put(coloured(&format!("c{n}")));
+        }
+        let (_, work) = count_work(|| w.put(coloured(&format!("c{}", count - 1))));
+        assert!(w.replies.contains_key(&all[count - 1].1));
+        work
+    });
+}
+
+#[test]
+fn a_close_costs_the_same_beside_any_number_of_requests() {
+    assert_flat(|count| {
+        let mut w = unchecked(true);
+        let (handle, request) = consumers(&mut w, "=", count)[0];
+        let (_, work) = count_work(|| {
+            w.ask(
+                C1,
+                Request::Close {
+                    handle,
+                    option: CloseOption::None,
+                },
+            )
+        });
+        assert!(w.replies[&request].1.is_err());
+        assert_eq!(w.engine.waiting_requests(), count - 1);
+        work
+    });
+}
+
+#[test]
+fn other_selectors_pass_a_large_commit_in_bounded_steps_and_in_order() {
+    let largest_step = |count: usize, is_cached: bool| {
+        let mut w = unchecked(is_cached);
+        let all = consumers(&mut w, "LIKE", count);
+        w.begin(C1, unit(1));
+        // The last 400 are four for each colour, of which the second and the fourth are urgent.
+        for n in (0..SELECTION_BEHIND_MAX + 400).rev() {
+            let colour = if n < 400 { n % 100 } else { n };
+            w.put(Put {
+                syncpoint: Some(unit(1)),
+                priority: Priority::new(u8::from(n % 200 < 100)),
+                body: (n / 100).to_string().into(),
+                ..coloured(&format!("c{colour}"))
+            });
+        }
+        let mut largest = count_work(|| w.commit(C1, unit(1))).1;
+        while w.engine.next_tick().is_some_and(|due| due <= w.now) {
+            largest = largest.max(count_work(|| w.pass(Duration::ZERO)).1);
+        }
+        for (handle, mut request) in all {
+            for expected in ["2", "0", "3", "1"] {
+                let Ok(Reply::GotMany(got)) = &w.replies[&request].1 else {
+                    panic!("no message")
+                };
+                assert_eq!(got[0].message.body, expected);
+                request = consume(&mut w, handle);
+                settle(&mut w);
+            }
+            assert!(!w.replies.contains_key(&request));
+        }
+        w.check();
+        largest
+    };
+    let (few, many) = (largest_step(5, true), largest_step(50, true));
+    assert!(many <= 2 * few, "{few} entries became {many}");
+    largest_step(15, false);
+}
+
+#[test]
+fn any_number_of_selectors_read_their_rows_in_turn() {
+    let mut w = unchecked(false);
+    w.put(reply("A", 0));
+    w.reads = false;
+    let red = Get {
+        selector: selector("colour = 'red'"),
+        ..get("A")
+    };
+    let all = Vec::from_iter((0..1_500).map(|_| w.ask(C1, Request::Get(red.clone()))));
+    assert_eq!(w.row_reads.len(), SELECTION_READS_MAX);
+    let (cancelled, others) = all.split_at(2 * SELECTION_READS_MAX);
+    for &id in cancelled.iter().rev() {
+        w.input(Input::Cancelled { id });
+    }
+    let by_id = Get {
+        selector: selector("JMSCorrelationID = 'ID:r0'"),
+        ..get("A")
+    };
+    w.ask(C1, Request::Get(by_id));
+    assert_eq!(w.row_reads.len(), SELECTION_READS_MAX + 1);
+    while !w.row_reads.is_empty() {
+        w.read_rows();
+    }
+    assert!(w.answered.ends_with(others));
+    assert!(others.iter().all(|id| w.replies[id].1.is_ok()));
+    w.read();
+    assert!(w.engine.requests().has_no_walks());
+}
+
+#[test]
+fn a_waiting_selector_keeps_its_turn_in_a_full_step() {
+    let mut w = unchecked(true);
+    let mut wait = |selector| {
+        let get = Get {
+            selector,
+            wait_until: w.until(Duration::from_secs(9)),
+            ..get("A")
+        };
+        w.ask(C1, Request::Get(get))
+    };
+    for _ in 0..=SELECTIONS_STEP_MAX {
+        wait(selector("colour IS NULL"));
+    }
+    let first = wait(selector("colour IS NOT NULL"));
+    wait(None);
+    w.put(coloured("red"));
+    assert!(w.got(first).is_some());
+}
