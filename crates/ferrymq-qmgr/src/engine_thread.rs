@@ -5,6 +5,7 @@
 
 mod admission;
 mod background;
+mod browse_pages;
 mod commit;
 mod condition;
 pub(crate) mod dead_letters;
@@ -55,6 +56,7 @@ use handle::{AnswerTo, Asking, CopyStore, Job, Permit, QueueManagerHandle, ReadM
 
 use admission::Reservation;
 use background::Background;
+use browse_pages::{Answer, BrowsePages};
 use commit::{Commit, Progress, log_bytes};
 pub(crate) use condition::Condition;
 pub(crate) use engine_clock::EngineClock;
@@ -171,6 +173,7 @@ pub(crate) fn start(
         reader,
         objects,
         answers: FxHashMap::default(),
+        pages: BrowsePages::default(),
         gate: ReplyGate::new(Position::ZERO),
         to_wake: Vec::new(),
         effects: Vec::new(),
@@ -224,6 +227,7 @@ struct EngineThread {
     reader: MessageReader,
     objects: watch::Sender<Arc<QueueManager>>,
     answers: FxHashMap<RequestId, AnswerTo>,
+    pages: BrowsePages,
     gate: ReplyGate<Held>,
     /// Sessions that have answers and do not know it.
     to_wake: Vec<Arc<Answers>>,
@@ -370,6 +374,7 @@ impl EngineThread {
             }
             self.polling.end_batch();
             self.continue_walks();
+            self.fill_pages();
             self.purge_if_due();
         }
     }
@@ -394,7 +399,7 @@ impl EngineThread {
             }
             let work = commit.batch_due().into_iter().chain(self.purge_due());
             let review = work.fold(self.review_at, Instant::min);
-            if review <= now {
+            if review <= now || self.pages.has_due() {
                 return Woken::Review;
             }
             let due = tick.into_iter().chain(idle).fold(review, Instant::min);
@@ -443,6 +448,7 @@ impl EngineThread {
         let mut requests = Vec::with_capacity(asking.len());
         for mut asked in asking {
             self.parts.clock.correct(&mut asked.request);
+            self.pages.begin(connection, &asked);
             self.answers.insert(asked.id, asked.answer);
             requests.push((asked.id, asked.request));
         }
@@ -474,19 +480,13 @@ impl EngineThread {
                 requests,
                 permit,
             } => self.ask(connection, requests, permit),
-            Job::Input(input) => {
-                let cancelled = if let Input::Cancelled { id } = input {
-                    Some(id)
-                } else {
-                    None
-                };
-                self.step(input);
+            Job::Input(Input::Cancelled { id }) => {
+                self.end_page(id);
+                self.step(Input::Cancelled { id });
                 // A request that still waited comes to nothing.
-                if let Some(answer) = cancelled.and_then(|id| self.answers.remove(&id)) {
-                    let none = Failure::from(ReasonCode::NO_MSG_AVAILABLE);
-                    self.hold(Position::ZERO, Held::Answer(answer, Err(none)));
-                }
+                self.reply((id, Position::ZERO, Err(ReasonCode::NO_MSG_AVAILABLE.into())));
             }
+            Job::Input(input) => self.step(input),
             Job::Definitions {
                 objects,
                 index,
@@ -548,9 +548,10 @@ impl EngineThread {
                         Ok(_) => {}
                         Err(failure) => self.memory.note_failure(failure),
                     }
-                    // No answer means that the caller cancelled.
-                    if let Some(answer) = self.answers.remove(&id) {
-                        self.hold(after, Held::Answer(answer, reply));
+                    if !self.pages.owns(id) {
+                        self.reply((id, after, reply));
+                    } else if let Some(page) = self.pages.collect((id, after, reply)) {
+                        self.reply(page);
                     }
                 }
                 Effect::Report { after, event } => {
@@ -579,9 +580,17 @@ impl EngineThread {
         }
     }
 
-    /// A read must see the write sets before it, or a sound message would count as missing.
+    fn reply(&mut self, (id, after, reply): Answer) {
+        // No answer means that the caller cancelled.
+        if let Some(answer) = self.answers.remove(&id) {
+            self.hold(after, Held::Answer(answer, reply));
+        }
+    }
+
     fn read_later(&mut self, read: Read) {
-        self.reads.push_back((self.parts.engine.position(), read));
+        let after = read.position(&self.parts.engine);
+        let at = self.reads.partition_point(|(other, _)| *other <= after);
+        self.reads.insert(at, (after, read));
     }
 
     fn read(&mut self, readable: Position) {
@@ -768,6 +777,7 @@ impl EngineThread {
 
     /// A stop in good order: everything that was answered or will be is durable first.
     fn stop(&mut self, commit: &mut Commit) -> Result<(), String> {
+        self.end_all_pages();
         self.step(Input::Stopping);
         let stored = self.store_failures(commit);
         if stored.is_ok() || matches!(commit, Commit::Local(_)) {

@@ -277,4 +277,6 @@ pub enum ClientReply {
     Commits(Vec<UnitOfWorkRow>, Timestamp),
     /// The answer to [`ClientRequest::Topics`].
     Topics(super::TopicReply),
+    /// The replies to consecutive browses, which the runtime releases together. Never empty.
+    BrowsePage(Vec<super::Browsed>),
 }

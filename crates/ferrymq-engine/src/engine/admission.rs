@@ -1,6 +1,6 @@
 //! Refuses the puts of applications while the node is short of memory.
 
-use ferrymq_types::{ObjectId, ReasonCode, Sequence};
+use ferrymq_types::{ObjectId, Position, ReasonCode, Sequence};
 
 use super::Engine;
 use crate::api::{ConnectionId, Put};
@@ -70,6 +70,27 @@ impl Engine {
     #[must_use]
     pub fn message_length(&self, queue: ObjectId, sequence: Sequence) -> Option<u32> {
         Some(self.queues.entry(queue, sequence)?.length)
+    }
+
+    /// The position that the store must have reached before it performs a read of these messages. A browse waits only for
+    /// their own write sets, so that other traffic does not cost it a commit for each message.
+    #[must_use]
+    pub fn read_position(
+        &self,
+        fetch: crate::FetchId,
+        queue: ObjectId,
+        sequences: &[Sequence],
+    ) -> Position {
+        let latest = self.position();
+        if !self.requests.is_read_for_browse(fetch) {
+            return latest;
+        }
+        let written = |sequence: &Sequence| {
+            self.queues
+                .entry(queue, *sequence)
+                .map_or(latest, |it| it.position)
+        };
+        sequences.iter().map(written).max().unwrap_or(latest)
     }
 
     pub(super) fn check_admission(

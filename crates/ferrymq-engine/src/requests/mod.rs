@@ -5,6 +5,7 @@
 //! - A read has an id that is not used again in this run. The result of a cancelled read is ignored.
 //! - Nothing here survives a restart.
 
+mod browse_reads;
 mod fetches;
 mod pending;
 mod selection;

@@ -27,7 +27,7 @@ use ferrymq_types::{QueueName, ReasonCode, UnitOfWorkId};
 use super::admission::Settings;
 use super::compatibility::{Caveat, Compatibility};
 use super::{error_of, is_outage, repeats, tell, try_again};
-use crate::application::{Answer, Call, Caller, Found, call_error};
+use crate::application::{Answer, Call, Caller, call_error};
 use crate::ids;
 use calls::{Calls, Pending};
 use jms_sessions::JmsSessions;
@@ -335,8 +335,7 @@ impl Bridge {
             return;
         };
         let messages = match answer {
-            Answer::Deliveries(messages) => messages,
-            Answer::Found(Found::Message(shown)) => vec![shown.got],
+            Answer::Deliveries(messages) | Answer::BrowsePage(messages) => messages,
             Answer::Failed(error) if !consumer.survives(&error) => {
                 return self.fail(peer, link, error_of(&error));
             }

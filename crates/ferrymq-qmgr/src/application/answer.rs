@@ -18,6 +18,8 @@ pub(crate) enum Answer {
     Put(PutDone),
     BriefPut(MessageId),
     Found(Found),
+    /// The messages of a [`super::Call::BrowsePage`] that found some.
+    BrowsePage(Vec<Got>),
     /// The next messages of a consumer. Each is settled by its sequence.
     Deliveries(Vec<Got>),
     /// A fetch met a [passing condition](pauses_readers). The consumer goes on, and may fetch again later.

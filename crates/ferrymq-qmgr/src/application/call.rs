@@ -35,6 +35,8 @@ pub(crate) enum Call {
     Chunk(Bytes),
     Get(ReadCall<Get>),
     Browse(ReadCall<Browse>),
+    /// Browses up to so many messages, without a lock or marks. It waits only for the first.
+    BrowsePage(ReadCall<Browse>, u32),
     Unlock(HandleId),
     /// Starts a consumer, which is known by the call's number. It is answered with deliveries, and last with an error.
     Consume(ConsumeCall),

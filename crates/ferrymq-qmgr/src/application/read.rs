@@ -1,9 +1,12 @@
 //! The rules of gets and browses: authority, waits and lengths.
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ferrymq_engine::{Browse, BrowseStep, Failure, Get, Got, ObjectName, Reply, Request, Source};
+use ferrymq_engine::{
+    Browse, BrowseStep, Browsed, ClientReply, Failure, Get, Got, ObjectName, Reply, Request, Source,
+};
 use ferrymq_objects::Authority;
 use ferrymq_proto::status::CallError;
 use ferrymq_types::{QueueName, ReasonCode, Sequence, Timestamp};
@@ -64,6 +67,8 @@ impl Caller {
             next,
             reading,
             wait,
+            page: VecDeque::new(),
+            wanted: usize::MAX,
         })
     }
 
@@ -122,14 +127,7 @@ impl Caller {
             Ok(Reply::Got(got)) => (got, Bytes::new()),
             Ok(Reply::Browsed(browsed)) => {
                 let id = self.queue_manager().objects().attributes.id;
-                let got = Got {
-                    message: browsed.message,
-                    backout_count: browsed.backout_count,
-                    sequence: browsed.cursor.sequence,
-                    warning: ReasonCode::NONE,
-                    examined: browsed.examined,
-                    presentation: browsed.presentation,
-                };
+                let got = as_got(browsed);
                 let token = message_token::message_token(&id, got.sequence);
                 (got, token)
             }
@@ -163,6 +161,17 @@ impl Caller {
     }
 }
 
+pub(super) fn as_got(browsed: Browsed) -> Got {
+    Got {
+        message: browsed.message,
+        backout_count: browsed.backout_count,
+        sequence: browsed.cursor.sequence,
+        warning: ReasonCode::NONE,
+        examined: browsed.examined,
+        presentation: browsed.presentation,
+    }
+}
+
 pub(super) const fn browsed_queue(step: &BrowseStep) -> Option<&QueueName> {
     match step {
         BrowseStep::First(queue) | BrowseStep::After(queue, _) => Some(queue),
@@ -177,6 +186,9 @@ pub(crate) struct Browser {
     next: Browse,
     reading: Reading,
     wait: Wait,
+    page: VecDeque<Browsed>,
+    /// Messages that the caller may still ask for, beyond `page`.
+    wanted: usize,
 }
 
 impl Browser {
@@ -184,16 +196,29 @@ impl Browser {
         &self.caller
     }
 
+    /// Reads ahead no further than so many messages.
+    pub(crate) fn with_limit(self, wanted: usize) -> Self {
+        Self { wanted, ..self }
+    }
+
     pub(crate) async fn next(&mut self) -> Result<Found, CallError> {
-        self.next.wait_until = self.caller.wait_until(self.wait);
-        let request = Request::Browse(self.next.clone());
-        let passed = self.caller.pass_gate(&request).await;
-        passed.map_err(|why| self.caller.error(why))?;
-        let reply = self.caller.connection.ask(request).await;
-        if let (Ok(Reply::Browsed(browsed)), Some(queue)) = (&reply, browsed_queue(&self.next.step))
-        {
-            self.next.step = BrowseStep::After(queue.clone(), browsed.cursor);
+        loop {
+            if let Some(browsed) = self.page.pop_front() {
+                if let Some(queue) = browsed_queue(&self.next.step) {
+                    self.next.step = BrowseStep::After(queue.clone(), browsed.cursor);
+                }
+                return self.caller.found(Ok(Reply::Browsed(browsed)), self.reading);
+            }
+            self.next.wait_until = self.caller.wait_until(self.wait);
+            let request = Request::Browse(self.next.clone());
+            let passed = self.caller.pass_gate(&request).await;
+            passed.map_err(|why| self.caller.error(why))?;
+            let wanted = u32::try_from(self.wanted).unwrap_or(u32::MAX);
+            match self.caller.connection.ask_page(request, wanted).await {
+                Ok(Reply::Client(ClientReply::BrowsePage(page))) => self.page = page.into(),
+                other => return self.caller.found(other, self.reading),
+            }
+            self.wanted = self.wanted.saturating_sub(self.page.len());
         }
-        self.caller.found(reply, self.reading)
     }
 }

@@ -444,6 +444,7 @@ impl Session {
                     id,
                     request: asked.request,
                     answer: AnswerTo::Session(self.answers.clone(), tag),
+                    page: asked.page,
                 }
             })
             .collect()

@@ -85,6 +85,8 @@ pub(crate) struct Asking {
     pub(crate) id: RequestId,
     pub(crate) request: Request,
     pub(crate) answer: AnswerTo,
+    /// A browse is repeated for up to this many messages, and answered with `ClientReply::BrowsePage` if it finds any.
+    pub(crate) page: Option<u32>,
 }
 
 impl Asking {
@@ -499,7 +501,7 @@ impl Connection {
 
     /// Sends the request, in order after those sent before, and leaves waiting to the caller.
     pub(crate) async fn start(&self, request: Request) -> Result<(Asked, Answering), Failure> {
-        let mut started = self.start_together(vec![request]).await?;
+        let mut started = self.start_all(vec![request], None).await?;
         started.pop().ok_or_else(stopping)
     }
 
@@ -507,6 +509,23 @@ impl Connection {
     pub(crate) async fn start_together(
         &self,
         requests: Vec<Request>,
+    ) -> Result<Vec<(Asked, Answering)>, Failure> {
+        self.start_all(requests, None).await
+    }
+
+    /// As [`Connection::ask`], for a browse of up to so many messages: see [`Asking::page`].
+    pub(crate) async fn ask_page(&self, browse: Request, messages: u32) -> Result<Reply, Failure> {
+        let mut started = self.start_all(vec![browse], Some(messages)).await?;
+        let (asked, answer) = started.pop().ok_or_else(stopping)?;
+        let reply = answer.await.map_err(|_| stopping());
+        asked.answered();
+        reply?
+    }
+
+    async fn start_all(
+        &self,
+        requests: Vec<Request>,
+        page: Option<u32>,
     ) -> Result<Vec<(Asked, Answering)>, Failure> {
         let shared = &self.handle.shared;
         let count = u32::try_from(requests.len()).unwrap_or(u32::MAX);
@@ -521,6 +540,7 @@ impl Connection {
                 id,
                 request,
                 answer,
+                page,
             });
             let jobs = Some(shared.jobs.clone());
             started.push((Asked { jobs, id }, receiver));

@@ -4,12 +4,12 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-use ferrymq_engine::{FetchId, Fetched, Input};
+use ferrymq_engine::{Engine, FetchId, Fetched, Input};
 use ferrymq_journal::{JournalRead, OsDisk};
 use ferrymq_replica::{Replica, ReplicaStore};
 use ferrymq_store::{Reader, StoreError};
 use ferrymq_store_rocksdb::RocksRows;
-use ferrymq_types::{Message, MessageRow, ObjectId, Sequence};
+use ferrymq_types::{Message, MessageRow, ObjectId, Position, Sequence};
 
 use crate::engine_thread::ExpiryShifts;
 use crate::engine_thread::spill::Spill;
@@ -23,6 +23,20 @@ pub(super) enum Read {
     Messages(ObjectId, Vec<(FetchId, Sequence)>),
     Rows(FetchId, ObjectId, Vec<Sequence>),
     Ahead(ObjectId, Vec<Sequence>),
+}
+
+impl Read {
+    /// What readers must see before it begins, or a sound message would count as missing.
+    pub(super) fn position(&self, engine: &Engine) -> Position {
+        match self {
+            Self::Messages(queue, fetches) => fetches
+                .iter()
+                .map(|(fetch, sequence)| engine.read_position(*fetch, *queue, &[*sequence]))
+                .fold(Position::ZERO, Position::max),
+            Self::Rows(fetch, queue, sequences) => engine.read_position(*fetch, *queue, sequences),
+            Self::Ahead(..) => engine.position(),
+        }
+    }
 }
 
 /// Joins consecutive fetches from one queue, as a channel or a redrive makes them, so that the store reads them in one pass.

@@ -1,6 +1,7 @@
 //! Tests of the application API: a real engine and store in this process, and no listener.
 
 mod application;
+mod browse_pages;
 mod homes;
 mod ownership;
 mod pressure;

@@ -476,12 +476,12 @@ impl Consumer {
             ..Browse::of(BrowseStep::Next(handle))
         };
         let (fetch, wait) = if waits {
-            (Fetch::Waits(1), Wait::UntilCancelled)
+            (Fetch::Waits(messages), Wait::UntilCancelled)
         } else {
             (Fetch::Looks, Wait::For(Duration::ZERO))
         };
         calls.ask(
-            Call::Browse(read_call(browse, wait)),
+            Call::BrowsePage(read_call(browse, wait), messages),
             Pending::Fetch(self.link),
         );
         (self.call, self.fetch) = (calls.last(), Some(fetch));

@@ -264,6 +264,7 @@ impl Session {
             id,
             request,
             answer: AnswerTo::Session(self.answers.clone(), tag),
+            page: None,
         };
         connection.send(vec![asking], None)?;
         Ok(id)

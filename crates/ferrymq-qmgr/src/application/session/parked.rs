@@ -49,6 +49,7 @@ impl Backlog {
             kind: Kind::Silent,
             unit: None,
             lane,
+            page: None,
             request: Request::BackOut { id, cause: None },
         }));
     }

@@ -17,6 +17,8 @@ pub(super) struct Asked {
     pub(super) unit: Option<CallUnit>,
     pub(super) lane: u16,
     pub(super) request: Request,
+    /// The messages that a [`Call::BrowsePage`] asks for.
+    pub(super) page: Option<u32>,
 }
 
 impl Session {
@@ -27,6 +29,10 @@ impl Session {
         unit: Option<CallUnit>,
     ) -> Result<Asked, Failure> {
         let caller = &self.caller;
+        let page = match &call {
+            Call::BrowsePage(_, messages) => Some(*messages),
+            _ => None,
+        };
         let (kind, request) = match call {
             Call::Open(call) => {
                 let (request, makes_queue) = caller.open(call)?;
@@ -65,7 +71,7 @@ impl Session {
                 let (get, reading) = caller.get_request(call)?;
                 (Kind::Get(reading), Request::Get(get))
             }
-            Call::Browse(call) => {
+            Call::Browse(call) | Call::BrowsePage(call, _) => {
                 let (browse, reading) = caller.browse_request(call)?;
                 (Kind::Browse(reading), Request::Browse(browse))
             }
@@ -128,6 +134,7 @@ impl Session {
             unit,
             lane: self.parked.lane(),
             request,
+            page,
         })
     }
 

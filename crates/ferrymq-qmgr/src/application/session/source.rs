@@ -13,6 +13,7 @@ use tokio_util::sync::WaitForCancellationFutureOwned;
 
 use super::{Session, weight};
 use crate::answers::{Answered, CallTag, Kind};
+use crate::application::read::as_got;
 use crate::application::unit_ids::with_client_id;
 use crate::application::{Answer, Caller, pauses_readers};
 use crate::engine_thread::handle::unexpected;
@@ -157,6 +158,14 @@ impl Session {
             }
             (Kind::Consume(_), _) if !self.consumer_ended(call_id) => return (None, false),
             (Kind::Consume(_), reply) => Answer::Failed(caller.no_message(reply)),
+            (Kind::Browse(reading), Ok(Reply::Client(ClientReply::BrowsePage(page)))) => {
+                self.calls().reads.remove(&call_id);
+                let mut all: Vec<_> = page.into_iter().map(as_got).collect();
+                for got in &mut all {
+                    reading.apply(got);
+                }
+                Answer::BrowsePage(all)
+            }
             (Kind::Get(reading) | Kind::Browse(reading), reply) => {
                 self.calls().reads.remove(&call_id);
                 let found = caller.found(reply, reading);

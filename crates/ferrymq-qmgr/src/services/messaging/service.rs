@@ -226,7 +226,7 @@ impl v1::messaging_server::Messaging for MessagingService {
             .and_then(|()| calls::browse(request.into_inner()))
             .map_err(invalid(&caller))?;
         let browser = caller.into_browser(call).map_err(refusal)?;
-        let messages = stream::try_unfold(browser, browse_next).take(limit);
+        let messages = stream::try_unfold(browser.with_limit(limit), browse_next).take(limit);
         Ok(Response::new(messages.map_err(describe).boxed()))
     }
 

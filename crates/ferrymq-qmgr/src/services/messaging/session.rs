@@ -212,7 +212,10 @@ impl Framer {
                 ANSWER_BYTES,
             ),
             // No call of this listener asks for one.
-            Answer::Subscription(_) | Answer::Paused(_) | Answer::AwaitsSettlement => {
+            Answer::Subscription(_)
+            | Answer::BrowsePage(_)
+            | Answer::Paused(_)
+            | Answer::AwaitsSettlement => {
                 return self.add(caller, call_id, Answer::Failed(caller.error(unexpected())));
             }
             Answer::Publications(publications) => (
