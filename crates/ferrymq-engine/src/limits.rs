@@ -24,7 +24,7 @@ pub struct Limits {
     pub cache_bytes_max: u64,
     /// Account entries that are kept; the oldest go first. Default 100,000.
     pub account_entries_max: usize,
-    /// Dynamic queues, temporary and permanent ones together. Beyond: 2102. Default 10,000.
+    /// Dynamic queues, temporary and permanent ones together, without the managed queues of subscriptions. Beyond: 2102. Default 10,000.
     pub dynamic_queues_max: usize,
     /// Outcomes of units of work that are kept; beyond, the busiest producer's oldest go before [`OUTCOME_KEPT`] is over. With those of
     /// earlier runs there can be twice as many. Default 1,000,000.
@@ -87,6 +87,12 @@ pub(crate) const SELECTOR_SHAPES_MAX: usize = 16;
 
 /// Messages that one get or browse with a selector judges before operators are told.
 pub(crate) const SELECTION_REPORTED: u64 = 10_000;
+
+/// Managed queues of subscriptions, on a node with enough memory. Beyond: 2102.
+pub(crate) const MANAGED_QUEUES_MAX: usize = 100_000;
+
+/// Queues in one page of statistics.
+pub(crate) const STATISTICS_PAGE: usize = 1_000;
 
 /// Marks of browses on one queue. Beyond: 9004.
 pub(crate) const MARKS_MAX: usize = 100_000;

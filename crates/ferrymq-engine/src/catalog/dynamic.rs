@@ -13,10 +13,11 @@ use ferrymq_objects::{
     AttributeForm, Attributes, Command, LocalQueue, ModelQueue, ObjectKind, Queue, QueueManager,
     Usage,
 };
-use ferrymq_types::{ChannelName, ObjectId, QueueName, ReasonCode, Timestamp};
+use ferrymq_types::{ChannelName, ObjectId, QueueName, ReasonCode, Subscriber, Timestamp};
 
 use super::Catalog;
 use crate::api::{ConnectionId, FALLBACK_QUEUE, Failure, HandleId, ObjectName};
+use crate::limits::MANAGED_QUEUES_MAX;
 
 /// Ids of dynamic queues have this bit; those of definitions, which are counted from 1, never do.
 pub(crate) const ID_BIT: u64 = 1 << 63;
@@ -33,11 +34,14 @@ pub(crate) struct Dynamic {
 
 impl Catalog {
     /// The definitions of commands, and those of dynamic queues whose names they leave.
-    pub(super) fn all_definitions(&self, defined: &Arc<QueueManager>) -> Arc<QueueManager> {
+    pub(super) fn all_definitions(&mut self, defined: &Arc<QueueManager>) -> Arc<QueueManager> {
         let mut all = Arc::clone(defined);
-        for dynamic in self.dynamic.values() {
+        self.shadowed.clear();
+        for (id, dynamic) in &self.dynamic {
             let name = &dynamic.definition.base.name;
-            if !defined.queues.contains_key(name) {
+            if defined.queues.contains_key(name) {
+                self.shadowed.insert(*id);
+            } else {
                 let queue = Queue::Local(dynamic.definition.clone());
                 Arc::make_mut(&mut all).queues.insert(name.clone(), queue);
             }
@@ -45,9 +49,12 @@ impl Catalog {
         all
     }
 
-    /// The definitions of dynamic queues that are served.
-    fn dynamic_definitions(&self) -> impl Iterator<Item = &LocalQueue> {
-        let all = self.dynamic.values().map(|dynamic| &dynamic.definition);
+    /// The definitions of the served queues among `transmitting`.
+    fn transmitting_definitions(&self) -> impl Iterator<Item = &LocalQueue> {
+        let all = self
+            .transmitting
+            .iter()
+            .filter_map(|id| Some(&self.dynamic.get(id)?.definition));
         all.filter(|d| {
             let served = self.qmgr.queues.get(&d.base.name);
             served.is_some_and(|q| q.base().id == d.base.id)
@@ -68,9 +75,8 @@ impl Catalog {
 
     /// Whether a dynamic queue has the name, be it served or not.
     pub(crate) fn is_dynamic_name(&self, name: &QueueName) -> bool {
-        self.dynamic
-            .values()
-            .any(|dynamic| dynamic.definition.base.name == *name)
+        let mut from = self.dynamic_names.range((name.clone(), ObjectId::ZERO)..);
+        from.next().is_some_and(|(found, _)| found == name)
     }
 
     /// The defined queue that takes over the messages of this dynamic queue.
@@ -90,14 +96,17 @@ impl Catalog {
 
     /// The dynamic queues that have an heir, and their heirs.
     pub(crate) fn superseded(&self) -> impl Iterator<Item = (ObjectId, ObjectId)> {
-        self.dynamic
-            .keys()
+        self.shadowed
+            .iter()
             .filter_map(|id| Some((*id, self.heir_of(*id)?)))
     }
 
     /// The permanent dynamic queues whose name a definition has taken without their messages.
     pub(crate) fn hidden_queues(&self) -> Vec<ObjectId> {
-        let all = self.dynamic.values().map(|it| &it.definition);
+        let all = self
+            .shadowed
+            .iter()
+            .filter_map(|id| Some(&self.dynamic.get(id)?.definition));
         let hidden = all.filter(|it| {
             !it.definition_type.is_temporary()
                 && !it.base.name.as_str().starts_with("SYSTEM.")
@@ -140,12 +149,24 @@ impl Catalog {
         if name.as_str() == FALLBACK_QUEUE {
             self.owners.set_fallback(definition.base.id);
         }
+        if self
+            .dynamic_names
+            .insert((name.clone(), definition.base.id))
+            && Subscriber::is_queue_name(name.as_str())
+        {
+            self.managed = self.managed.saturating_add(1);
+        }
         let is_served = !self.qmgr.queues.contains_key(name);
         if is_served {
             let queue = Queue::Local(definition.clone());
             Arc::make_mut(&mut self.qmgr)
                 .queues
                 .insert(name.clone(), queue);
+        } else {
+            self.shadowed.insert(definition.base.id);
+        }
+        if definition.usage == Usage::Transmission {
+            self.transmitting.insert(definition.base.id);
         }
         let definition = definition.clone();
         self.dynamic.insert(
@@ -171,15 +192,34 @@ impl Catalog {
         self.dynamic.get(&id).is_some_and(|it| it.is_of_jms)
     }
 
-    pub(crate) fn is_dynamic_limit_reached(&self) -> bool {
-        self.dynamic.len() >= self.limits.dynamic_queues_max
+    /// Whether there are too many dynamic queues for another one with this name or pattern.
+    pub(crate) fn is_dynamic_limit_reached(&self, name: &str) -> bool {
+        if self.command_version < Command::VERSION_OF_STORE_REVISION_1 {
+            // An older replica may take over, and has one limit for all.
+            self.dynamic.len() >= self.limits.dynamic_queues_max
+        } else if Subscriber::is_queue_name(name) {
+            self.managed >= self.managed_max
+        } else {
+            self.dynamic.len().saturating_sub(self.managed) >= self.limits.dynamic_queues_max
+        }
+    }
+
+    pub(crate) fn limit_managed_queues(&mut self, max: usize) {
+        self.managed_max = max.min(MANAGED_QUEUES_MAX);
     }
 
     /// Forgets a dynamic queue and frees its name.
     pub(crate) fn remove_dynamic(&mut self, id: ObjectId) -> Option<LocalQueue> {
         let dynamic = self.dynamic.remove(&id)?;
         self.owners.remove(id);
+        self.shadowed.remove(&id);
+        self.transmitting.remove(&id);
         let name = &dynamic.definition.base.name;
+        if self.dynamic_names.remove(&(name.clone(), id))
+            && Subscriber::is_queue_name(name.as_str())
+        {
+            self.managed = self.managed.saturating_sub(1);
+        }
         if self.long_names.contains(name) {
             Arc::make_mut(&mut self.long_names).remove(name);
         }
@@ -247,6 +287,9 @@ impl Catalog {
             return Err(Failure::of(ReasonCode::NODES_TOO_OLD, &name));
         }
         dynamic.definition = altered.clone();
+        if altered.usage == Usage::Transmission {
+            self.transmitting.insert(id);
+        }
         let defined = Arc::make_mut(&mut self.qmgr);
         let served = matches!(
             defined.queues.get(&name),
@@ -266,7 +309,7 @@ impl Catalog {
             q.usage == Usage::Transmission
                 && ChannelName::new(&q.trigger_data).is_ok_and(|c| !senders.contains_key(&c))
         };
-        let found = self.dynamic_definitions().filter(is_ours);
+        let found = self.transmitting_definitions().filter(is_ours);
         found.map(|q| q.base.id).collect()
     }
 

@@ -21,8 +21,8 @@ use ferrymq_types::{
 
 use crate::api::Failure;
 use crate::entry::ROW_BYTES;
-use crate::limits::Limits;
-use crate::work::{BTreeMap, BTreeSet};
+use crate::limits::{Limits, MANAGED_QUEUES_MAX};
+use crate::work::{BTreeMap, BTreeSet, counted};
 use dynamic::Dynamic;
 use private::Owners;
 
@@ -46,6 +46,14 @@ pub(crate) struct Catalog {
     draining: bool,
     /// Dynamic queues, be they served or not.
     dynamic: BTreeMap<ObjectId, Dynamic>,
+    dynamic_names: BTreeSet<(QueueName, ObjectId)>,
+    /// Those whose name a definition has taken.
+    shadowed: BTreeSet<ObjectId>,
+    /// Those that are or were transmission queues.
+    transmitting: BTreeSet<ObjectId>,
+    /// How many of them are managed queues of subscriptions, which have their own limit.
+    managed: usize,
+    managed_max: usize,
     owners: Owners,
     /// The names of dynamic queues whose MQ names may also stand for other names.
     long_names: Arc<std::collections::BTreeSet<QueueName>>,
@@ -67,6 +75,11 @@ impl Catalog {
             quiescing: false,
             draining: false,
             dynamic: BTreeMap::new(),
+            dynamic_names: BTreeSet::new(),
+            shadowed: BTreeSet::new(),
+            transmitting: BTreeSet::new(),
+            managed: 0,
+            managed_max: MANAGED_QUEUES_MAX,
             owners: Owners::default(),
             long_names: Arc::default(),
             off_queues: BTreeSet::new(),
@@ -324,7 +337,9 @@ fn off_queues(qmgr: &QueueManager) -> BTreeSet<QueueName> {
         Queue::Model(model) => model.template.backout_requeue_name.clone(),
         Queue::Remote(_) | Queue::Alias(_) => None,
     };
-    let mut names: BTreeSet<QueueName> = qmgr.queues.values().filter_map(backout_queue).collect();
+    let mut names: BTreeSet<QueueName> = counted(qmgr.queues.values())
+        .filter_map(backout_queue)
+        .collect();
     let targets: Vec<QueueName> = names
         .iter()
         .filter_map(|name| match qmgr.queues.get(name) {

@@ -66,6 +66,11 @@ impl Engine {
         self.queues.iter().map(QueueState::depth).sum()
     }
 
+    /// Lowers the number of managed queues that subscriptions may have from 100,000. Existing ones stay.
+    pub fn limit_managed_queues(&mut self, max: usize) {
+        self.catalog.limit_managed_queues(max);
+    }
+
     /// The length of a queued message, in bytes.
     #[must_use]
     pub fn message_length(&self, queue: ObjectId, sequence: Sequence) -> Option<u32> {

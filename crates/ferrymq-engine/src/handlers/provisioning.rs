@@ -60,7 +60,7 @@ impl ProvisioningHandler<'_> {
             DefinitionType::TemporaryDynamic => true,
             DefinitionType::PermanentDynamic | DefinitionType::Predefined => false,
         };
-        if self.catalog.is_dynamic_limit_reached() {
+        if self.catalog.is_dynamic_limit_reached(asked) {
             return Err(ReasonCode::RESOURCE_PROBLEM.into());
         }
         if !is_temporary && !self.catalog.puts_allowed() {
@@ -97,8 +97,8 @@ impl ProvisioningHandler<'_> {
         mut definition: LocalQueue,
         now: Timestamp,
     ) -> Result<(LocalQueue, Change), ReasonCode> {
-        let is_limited = definition.base.name.as_str() != FALLBACK_QUEUE;
-        if is_limited && self.catalog.is_dynamic_limit_reached() {
+        let name = definition.base.name.as_str();
+        if name != FALLBACK_QUEUE && self.catalog.is_dynamic_limit_reached(name) {
             return Err(ReasonCode::RESOURCE_PROBLEM);
         }
         // Messages also fail on a full disk, and their listener reads no other queue.

@@ -42,6 +42,7 @@ impl EngineMemory {
         if limits != engine.limits() {
             engine.set_limits(limits);
         }
+        engine.limit_managed_queues(memory.sizes().managed_queues());
         if is_replicated {
             self.room.set_replicated_messages(engine.message_count());
         }

@@ -15,6 +15,10 @@ const INDEX_BYTES: u64 = 128;
 const OUTCOME_BYTES: u64 = 192;
 const OUTCOMES_MIN: usize = 50_000;
 
+/// The memory of a subscription with an empty managed queue.
+const SUBSCRIPTION_BYTES: u64 = 8 * 1024;
+const MANAGED_QUEUES_MIN: usize = 10_000;
+
 /// The part of the limit for each network thread. A busy one keeps partly used pages for every size of message.
 const NETWORK_THREAD_BYTES: u64 = 64 * MIB;
 
@@ -58,6 +62,10 @@ impl Sizes {
             outcomes_max: configured.outcomes_max.min(outcomes),
             ..configured
         }
+    }
+
+    pub(crate) fn managed_queues(self) -> usize {
+        size(self.share / 4 / SUBSCRIPTION_BYTES).max(MANAGED_QUEUES_MIN)
     }
 
     pub(super) fn network_threads(self) -> usize {

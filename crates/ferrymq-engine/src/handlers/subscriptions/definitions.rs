@@ -6,7 +6,7 @@ use ferrymq_types::{CorrelationId, ObjectId, QueueName, ReasonCode, Timestamp};
 use super::SubscriptionHandler;
 use crate::api::Step;
 use crate::handlers::queue_admin::queue_admin_handler;
-use crate::topics::{Origin, Subscription, is_managed};
+use crate::topics::{DURABLE_QUEUES, Origin, Subscription, is_managed};
 use crate::work::{BTreeMap, BTreeSet};
 
 /// What is remembered of a subscription that a command defined.
@@ -41,7 +41,7 @@ impl SubscriptionHandler<'_> {
             .get(&self.topics.attributes(topic).durable_model);
         if !matches!(model, None | Some(Queue::Model(_))) {
             Err(ReasonCode::OBJECT_TYPE_ERROR)
-        } else if self.catalog.is_dynamic_limit_reached() {
+        } else if self.catalog.is_dynamic_limit_reached(DURABLE_QUEUES) {
             Err(ReasonCode::RESOURCE_PROBLEM)
         } else if !self.catalog.puts_allowed() {
             Err(ReasonCode::STORAGE_MEDIUM_FULL)

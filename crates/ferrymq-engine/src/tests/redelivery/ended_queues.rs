@@ -40,7 +40,7 @@ fn last_attempt(backout_queue: &str) -> (World, String) {
         non_persistent_bytes_max: 1_000,
         spill_window_bytes: 10_000,
         cache_bytes_max: 0,
-        dynamic_queues_max: 1,
+        dynamic_queues_max: 0,
         ..Limits::default()
     };
     let mut qmgr = definitions();

@@ -316,3 +316,24 @@ fn the_deep_queue_of_a_removed_subscription_is_purged_in_steps_also_after_a_cras
         assert_eq!((rows.queues.len(), rows.bodies.len()), (1, 1));
     }
 }
+
+#[test]
+fn managed_queues_have_their_own_limit() {
+    let mut b = Bench::with(Limits {
+        dynamic_queues_max: 1,
+        ..Limits::default()
+    });
+    b.subscribe(durable("one", "news"));
+    b.subscribe(durable("two", "news"));
+    b.world.crash();
+    b.world.engine.limit_managed_queues(3);
+    let third = b.subscribe(durable("three", "news"));
+    assert_eq!(
+        b.subscribe_as(C1, to("news")),
+        Err(ReasonCode::RESOURCE_PROBLEM)
+    );
+    assert!(!b.world.engine.catalog().is_dynamic_limit_reached("REPLY.*"));
+    b.close(third.handle, CloseOption::RemoveSubscription);
+    b.world.disconnect(C1);
+    b.subscribe(to("news"));
+}
