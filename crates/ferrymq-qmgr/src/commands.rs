@@ -24,7 +24,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ferrymq_channel as mca;
-use ferrymq_engine::{Closing, Failure, Reply, Request, Resolution};
+use ferrymq_engine::{ClientRequest, Closing, Failure, Reply, Request, Resolution};
 use ferrymq_metadata::{Committed, ProposeError};
 use ferrymq_mqsc::{Answer, Statement, listener_port, without_secrets};
 use ferrymq_objects::{
@@ -541,9 +541,14 @@ impl Executor<'_> {
         }
     }
 
-    /// The definitions of the dynamic queues, which are this queue manager's alone.
-    async fn dynamic_queues(&self) -> Result<BTreeMap<QueueName, LocalQueue>, Failure> {
-        match self.ask(Request::DynamicQueues).await? {
+    /// The definitions of the dynamic queues, which are this queue manager's alone. `None` asks for all.
+    async fn dynamic_queues(
+        &self,
+        names: Option<Vec<QueueName>>,
+    ) -> Result<BTreeMap<QueueName, LocalQueue>, Failure> {
+        let named = names.map(ClientRequest::FindDynamic);
+        let request = named.map_or(Request::DynamicQueues, Request::Client);
+        match self.ask(request).await? {
             Reply::DynamicQueues(queues) => Ok(queues),
             _ => Err(unexpected()),
         }
@@ -554,7 +559,7 @@ impl Executor<'_> {
         let Ok(name) = QueueName::new(name) else {
             return Ok(None);
         };
-        match self.dynamic_queues().await {
+        match self.dynamic_queues(Some(vec![name.clone()])).await {
             Ok(queues) => Ok(queues.contains_key(&name).then_some(name)),
             Err(failure) => Err(Box::new(Answer::failed(failure.reason, name.as_str()))),
         }

@@ -57,7 +57,9 @@ impl FindDynamic {
     }
 
     pub(crate) async fn answer(self, homes: Homes) -> Result<FoundDynamic, Failure> {
-        let reply = homes.handle().connect().ask(Request::DynamicQueues).await?;
+        let names = self.names.iter().filter_map(|it| QueueName::new(it).ok());
+        let request = Request::Client(ClientRequest::FindDynamic(names.collect()));
+        let reply = homes.handle().connect().ask(request).await?;
         let Reply::DynamicQueues(mut queues) = reply else {
             return Err(unexpected());
         };

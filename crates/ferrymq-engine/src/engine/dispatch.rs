@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use ferrymq_objects::QueueManager;
-use ferrymq_types::{Placement, Position, ReasonCode, Sequence};
+use ferrymq_types::{Placement, Position, ReasonCode};
 
+use super::Engine;
 use super::receiver::Discard;
-use super::{Engine, PutAdmission};
 use crate::api::{
-    Answer, AttributedCause, ClientReply, ClientRequest, ConnectionId, DeadLetterReply,
-    DeadLetterRequest, Failure, Put, Reply, Request, RequestId, Settlement, Source, Step,
+    Answer, AttributedCause, ClientReply, ClientRequest, ConnectionId, Failure, Put, Reply,
+    Request, RequestId, Settlement, Source, Step,
 };
 use crate::channels::PartnerState;
 use crate::dead_letters::accept_foreign_record;
@@ -230,11 +230,9 @@ impl Engine {
                 backout_handler!(self).settle(step, connection, (of, &messages), settlement, &cause)
             }
             Request::GetUnitOfWork { id } => Ok(self.journal.get_unit_of_work(id)),
-            Request::QueueStatistics { beginning } => Ok(self.queues.queue_statistics(
-                &self.catalog,
-                &beginning,
-                &self.transactions.putters(),
-            )),
+            Request::QueueStatistics { beginning } => {
+                Ok(status_handler!(self).statistics_by_prefix(&beginning))
+            }
             Request::DeadGroups { after, limit } => Ok(self.queues.dead_groups(after, limit)),
             Request::FindDead { message_id } => Ok(self.queues.find_dead(&self.bodies, message_id)),
             Request::PlanJob(order) => redrive_handler!(self).plan_job(step, *order, None),
@@ -607,6 +605,11 @@ impl Engine {
             }
             ClientRequest::PauseMoves(id, names) => Ok(self.pause_moves(id, names, step.now)),
             ClientRequest::ArrivedAfter(position, names) => Ok(self.arrived_after(position, names)),
+            ClientRequest::StatisticsOf(name) => Ok(status_handler!(self).statistics_of(&name)),
+            ClientRequest::StatisticsPage(first) => {
+                Ok(status_handler!(self).statistics_page(first))
+            }
+            ClientRequest::FindDynamic(names) => Ok(status_handler!(self).find_dynamic(&names)),
             ClientRequest::MoveCounts => Ok(self.move_counts()),
             ClientRequest::RenameHiddenQueues => Ok(self.rename_hidden_queues(step)),
             ClientRequest::Restore { queue, got } => {
@@ -623,111 +626,6 @@ impl Engine {
             let ends = reader.fail_if_quiescing;
             ends.then(|| ReasonCode::Q_MGR_QUIESCING.into())
         });
-    }
-
-    fn dead_letter_request(
-        &mut self,
-        step: &mut Step<'_>,
-        id: RequestId,
-        connection: ConnectionId,
-        request: DeadLetterRequest,
-    ) {
-        use DeadLetterReply as Answer;
-
-        let at_once = |reply| (Position::ZERO, reply);
-        let (after, reply) = match request {
-            DeadLetterRequest::Page(page, operation) => {
-                return redrive_handler!(self).move_messages(
-                    step,
-                    id,
-                    connection,
-                    *page,
-                    Some(operation),
-                );
-            }
-            DeadLetterRequest::PlanJob(order, last) => {
-                let planned = redrive_handler!(self).plan_job(step, *order, Some(last));
-                return step.answer(id, planned);
-            }
-            DeadLetterRequest::RetrySources => {
-                at_once(Answer::Queues(self.queues.retry_sources(&self.catalog)))
-            }
-            DeadLetterRequest::UndoSources(operation) => at_once(Answer::Queues(
-                self.journal.undo_sources(&self.catalog, operation),
-            )),
-            DeadLetterRequest::State(queue, sequence) => at_once(Answer::State(
-                status_handler!(self).message_state(queue, sequence),
-            )),
-            DeadLetterRequest::Import { .. } | DeadLetterRequest::ImportScheduled { .. }
-                if self.admission != PutAdmission::All =>
-            {
-                at_once(Answer::Imported(0, Some(ReasonCode::STORAGE_NOT_AVAILABLE)))
-            }
-            DeadLetterRequest::Import {
-                queue,
-                messages,
-                who,
-            } => {
-                let messages = messages.into_iter().map(|message| (message, None));
-                redrive_handler!(self).import(step, &queue, messages.collect(), &who)
-            }
-            DeadLetterRequest::ImportScheduled {
-                queue,
-                messages,
-                who,
-            } => redrive_handler!(self).import(step, &queue, messages, &who),
-            DeadLetterRequest::ReleaseFault(queue) => {
-                let released =
-                    self.queues
-                        .release_fault(&self.catalog, &mut self.journal, step, &queue);
-                (
-                    released.unwrap_or(Position::ZERO),
-                    Answer::Released(released.is_some()),
-                )
-            }
-            DeadLetterRequest::FirstOfGroups(places) => {
-                let firsts = places
-                    .into_iter()
-                    .map(|place| self.queues.first_of_group(place).unwrap_or(Sequence::ZERO));
-                at_once(Answer::Positions(firsts.collect()))
-            }
-            DeadLetterRequest::SubscribersOfGroups(places) => {
-                let found = places
-                    .into_iter()
-                    .map(|place| self.queues.subscriber_of_group(place));
-                at_once(Answer::Subscribers(found.collect()))
-            }
-            DeadLetterRequest::List(listing) => {
-                let listed = status_handler!(self)
-                    .examine(&listing.queue, |q| Answer::Listed(q.list(&listing)));
-                return step.answer(id, listed);
-            }
-            DeadLetterRequest::CountStates(queue) => {
-                let counts = status_handler!(self)
-                    .examine(&queue, |q| Answer::StateCounts(q.state_counts()));
-                return step.answer(id, counts);
-            }
-            DeadLetterRequest::Locate(ids, after) => {
-                let (queues, next) = self.queues.locate(ids, after);
-                at_once(Answer::Located(queues, next))
-            }
-            DeadLetterRequest::AffectedBy(proposed) => at_once(Answer::Depths(
-                self.queues.affected_by(&self.catalog, &proposed),
-            )),
-            DeadLetterRequest::RuleHits => {
-                at_once(Answer::RuleHits(self.dead_letters.rule_hits().into_inner()))
-            }
-            DeadLetterRequest::Resume { operation, after } => self
-                .journal
-                .resume_operation(step, connection, operation, after),
-            DeadLetterRequest::TakeOverdue => {
-                at_once(Answer::Overdue(self.dead_letters.take_overdue()))
-            }
-            DeadLetterRequest::Statistics => {
-                at_once(Answer::Statistics(self.dead_letter_statistics()))
-            }
-        };
-        step.reply(id, after, Ok(reply.into()));
     }
 
     pub(super) fn definitions_changed(&mut self, step: &mut Step<'_>, qmgr: Arc<QueueManager>) {

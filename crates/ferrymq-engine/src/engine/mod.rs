@@ -1,6 +1,7 @@
 //! The engine owns the components, and dispatches each input to a component or a handler.
 
 mod admission;
+mod dead_letters;
 mod delivery;
 mod dispatch;
 mod forwarding;

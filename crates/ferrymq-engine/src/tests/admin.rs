@@ -4,8 +4,12 @@ use std::time::Duration;
 
 use ferrymq_types::{AccountReason, ObjectId, ReasonCode, Sequence};
 
-use super::harness::{C1, C2, World, get, put, put_np, queue_name, unit};
-use crate::{Closing, DumpItem, Get, Put, QueueStatistics, Reply, Request};
+use super::harness::{
+    C1, C2, SAME_HASH, World, definitions, get, local, put, put_np, queue_name, unit,
+};
+use crate::{
+    ClientReply, ClientRequest, Closing, DumpItem, Get, Put, QueueStatistics, Reply, Request,
+};
 
 fn statistics(w: &mut World, queue: &str) -> QueueStatistics {
     match w
@@ -226,4 +230,76 @@ fn a_channel_that_ran_is_known_after_a_restart_unless_it_ended_or_was_stopped() 
     w.done(C1, set(true));
     w.done(C1, stop(false));
     assert_eq!(started(&mut w), 1);
+}
+
+#[test]
+fn statistics_are_found_by_prefix_and_in_pages() {
+    let named = ["a-b", "a_b", "a:b", "a-b.c", "a.b", SAME_HASH[0]];
+    let numbered = (0..crate::limits::STATISTICS_PAGE).map(|n| format!("N{n}.Q"));
+    let mut qmgr = definitions();
+    for (id, name) in (200..).zip(numbered.chain(named.map(String::from))) {
+        let queue = ferrymq_objects::Queue::Local(local(id, &name));
+        qmgr.queues.insert(queue_name(&name), queue);
+    }
+    let mut w = World::with(qmgr, Default::default());
+    let mut all = Vec::from_iter(w.engine.queues().iter().map(|q| q.name().clone()));
+    all.sort();
+    let (long, adapted) = (&SAME_HASH[0][..60], queue_name(SAME_HASH[0]));
+    for text in [
+        "",
+        "a",
+        "a-",
+        "a_",
+        "a-b",
+        "N99",
+        "z",
+        "?",
+        long,
+        adapted.mq_name(),
+    ] {
+        let beginning = text.to_owned();
+        let Ok(Reply::Queues(found)) = w.answer(C1, Request::QueueStatistics { beginning }).1
+        else {
+            panic!("{text}");
+        };
+        let wanted = all
+            .iter()
+            .filter(|it| it.as_str().starts_with(text) || it.mq_name() == text);
+        assert!(found.keys().eq(wanted), "{text}");
+    }
+    w.is_checked = false;
+    for beginning in (0..crate::limits::STATISTICS_PAGE).map(|n| format!("N{n}.")) {
+        let found = w.answer(C1, Request::QueueStatistics { beginning }).1;
+        assert!(matches!(found, Ok(Reply::Queues(it)) if it.len() == 1));
+    }
+    let mut page = |first| match w
+        .answer(C1, Request::Client(ClientRequest::StatisticsPage(first)))
+        .1
+    {
+        Ok(Reply::Client(ClientReply::StatisticsPage(page, next))) => (page, next),
+        other => panic!("{other:?}"),
+    };
+    let (first, next) = page(None);
+    let (second, end) = page(next);
+    assert!(first.keys().chain(second.keys()).eq(&all));
+    assert_eq!(end, None);
+}
+
+#[test]
+fn a_unit_of_work_counts_once_as_a_putter_until_it_ends() {
+    let mut w = World::new();
+    for id in [unit(1), unit(2)] {
+        w.begin(C1, id);
+        for queue in ["A", "A", "B", "A"] {
+            let mut put = put(queue, "x");
+            put.syncpoint = Some(id);
+            w.put(put);
+        }
+    }
+    let queue = w.engine.queue_id(&queue_name("A")).unwrap();
+    assert_eq!(w.engine.transactions().putters(queue), 2);
+    w.commit(C1, unit(1));
+    assert_eq!(w.engine.transactions().putters(queue), 1);
+    w.back_out(C1, unit(2));
+    assert_eq!(w.engine.transactions().putters(queue), 0);
 }

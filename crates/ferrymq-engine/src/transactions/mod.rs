@@ -33,6 +33,12 @@ pub(crate) struct Transactions {
     units: BTreeMap<UnitOfWorkId, UnitOfWork>,
     unit_of_work_bytes: u64,
     units_by_connection: BTreeSet<(ConnectionId, UnitOfWorkId)>,
+    /// The queues on which each unit of work has puts.
+    targets: BTreeSet<(ObjectId, UnitOfWorkId)>,
+    /// The number of `targets` by queue.
+    putters: BTreeMap<ObjectId, u32>,
+    /// The units of work that have put a retained publication.
+    retaining: BTreeSet<UnitOfWorkId>,
     /// When units of work are looked at next, and those that took too long, as long as their connection is there.
     units_seen: Timestamp,
     timed_out: BTreeSet<(ConnectionId, UnitOfWorkId)>,
@@ -88,6 +94,7 @@ impl Transactions {
     ) {
         if let Some(unit) = self.unit(id) {
             unit.retains.push((topic, queue, sequence));
+            self.retaining.insert(id);
         }
     }
 
@@ -262,7 +269,11 @@ impl Transactions {
     /// The retained publications in the open batches of receiving channels.
     pub(crate) fn arriving_retained(&self) -> Vec<(UnitOfWorkId, Sequence)> {
         let mut arriving = Vec::new();
-        for (id, unit) in self.units.iter().filter(|(_, unit)| unit.is_batch) {
+        let units = self
+            .retaining
+            .iter()
+            .filter_map(|id| self.units.get_key_value(id));
+        for (id, unit) in units.filter(|(_, unit)| unit.is_batch) {
             arriving.extend(unit.retains.iter().map(|(_, _, sequence)| (*id, *sequence)));
         }
         arriving
@@ -356,6 +367,12 @@ impl Transactions {
     ) {
         queues.arrived_in(id, sequence);
         if let Some(unit) = self.units.get_mut(&id) {
+            if unit.puts.last().is_none_or(|(last, _)| *last != queue)
+                && self.targets.insert((queue, id))
+            {
+                let units = self.putters.entry(queue).or_default();
+                *units = units.saturating_add(1);
+            }
             unit.puts.push((queue, sequence));
             unit.bytes = unit.bytes.saturating_add(bytes);
             unit.write_bytes = unit.write_bytes.saturating_add(write_bytes);
@@ -421,6 +438,15 @@ impl Transactions {
         let unit = self.units.remove(&id)?;
         self.units_by_connection.remove(&(unit.connection, id));
         self.unit_of_work_bytes = self.unit_of_work_bytes.saturating_sub(unit.bytes);
+        self.retaining.remove(&id);
+        for run in unit.puts.chunk_by(|a, b| a.0 == b.0) {
+            if let Some(&(queue, _)) = run.first()
+                && self.targets.remove(&(queue, id))
+                && let Some(units @ 2..) = self.putters.remove(&queue)
+            {
+                self.putters.insert(queue, units.saturating_sub(1));
+            }
+        }
         self.release_keys(queues, &unit);
         for locked in unit.gets.values() {
             queues.wake_isolated(locked.queue);
@@ -463,17 +489,9 @@ impl Transactions {
         open.map(|(_, id)| *id).collect()
     }
 
-    /// How many units of work have uncommitted puts on each queue.
-    pub(crate) fn putters(&self) -> BTreeMap<ObjectId, u32> {
-        let mut putters = BTreeMap::new();
-        for unit in self.units.values() {
-            let targets: BTreeSet<ObjectId> = unit.puts.iter().map(|(queue, _)| *queue).collect();
-            for queue in targets {
-                let n: &mut u32 = putters.entry(queue).or_default();
-                *n = n.saturating_add(1);
-            }
-        }
-        putters
+    /// How many units of work have uncommitted puts on the queue.
+    pub(crate) fn putters(&self, queue: ObjectId) -> u32 {
+        self.putters.get(&queue).copied().unwrap_or(0)
     }
 
     /// Keeps the timers running after the clock has gone back.

@@ -127,9 +127,11 @@ pub(crate) async fn diagnose(
     let in_doubt = rows.iter().filter(|row| !row.in_doubt.is_empty());
     let in_doubt: BTreeSet<_> = in_doubt.map(|row| &row.channel).collect();
     // The transmission queue of a cluster sender is dynamic.
+    let names = objects.senders().map(|it| it.transmission_queue.clone());
+    let find = Request::Client(ClientRequest::FindDynamic(names.collect()));
     let dynamic = if objects.clusters.senders.is_empty() {
         BTreeMap::new()
-    } else if let Reply::DynamicQueues(dynamic) = connection.ask(Request::DynamicQueues).await? {
+    } else if let Reply::DynamicQueues(dynamic) = connection.ask(find).await? {
         dynamic
     } else {
         return Err(unexpected());

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ferrymq_engine::{Failure, InputUse, QueueStatistics, Reply, Request};
+use ferrymq_engine::{ClientRequest, Failure, InputUse, QueueStatistics, Reply, Request};
 use ferrymq_mqsc::{
     Answer, ChannelState, ChannelStatus, Diagnosis, Display, DisplayNoun, OpenObject, Pattern,
     QueueManagerStatus, QueueStatus, ReplicaSummary, RuntimeStatus,
 };
 use ferrymq_objects::{AuthorityObject, BASE_TOPIC, ObjectKind, QueueManager};
-use ferrymq_types::{ChannelName, ReasonCode, Timestamp};
+use ferrymq_types::{ChannelName, QueueName, ReasonCode, Timestamp};
 
 use super::channel_status::{
     application_status, channel_status, inactive_sender, last_error, saved_receiver, saved_sender,
@@ -20,6 +20,16 @@ use crate::authorities::Asker;
 use crate::balancing;
 use crate::channels::diagnose;
 use crate::engine_thread::handle::unexpected;
+
+/// The queue of a command that displays exactly one.
+fn single_queue(display: &Display) -> Option<QueueName> {
+    match (&display.noun, &display.name) {
+        (DisplayNoun::Queue { .. } | DisplayNoun::QueueStatus, Pattern::Exact(name)) => {
+            QueueName::new(name).ok()
+        }
+        _ => None,
+    }
+}
 
 impl Executor<'_> {
     /// `DISPLAY`: of the definitions, and of what runs.
@@ -43,7 +53,7 @@ impl Executor<'_> {
         if topics::are_about(display) && self.asker.is_none_or(sees) {
             status.topics = self.topic_runtime().await?;
         }
-        let mut objects = self.all_objects().await?;
+        let mut objects = self.displayed_objects(display).await?;
         if let Some(asker) = self.asker {
             objects = rights::visible(asker, &self.local.handle, objects);
         }
@@ -71,10 +81,18 @@ impl Executor<'_> {
         Ok(Answer::displayed(display, found))
     }
 
-    /// The definitions of commands, and of dynamic queues whose names they leave.
-    async fn all_objects(&self) -> Result<Arc<QueueManager>, Failure> {
+    /// The definitions of commands, and of dynamic queues whose names they leave. A display of one queue gets no others.
+    async fn displayed_objects(&self, display: &Display) -> Result<Arc<QueueManager>, Failure> {
         let mut objects = self.objects();
-        for (name, queue) in self.dynamic_queues().await? {
+        let only = single_queue(display);
+        if let Some(name) = &only {
+            let found = objects
+                .queues
+                .get(name)
+                .map(|it| (it.base().name.clone(), it.clone()));
+            Arc::make_mut(&mut objects).queues = found.into_iter().collect();
+        }
+        for (name, queue) in self.dynamic_queues(only.map(|name| vec![name])).await? {
             if !objects.queues.contains_key(&name) {
                 let queue = ferrymq_objects::Queue::Local(queue);
                 Arc::make_mut(&mut objects).queues.insert(name, queue);
@@ -154,7 +172,10 @@ impl Executor<'_> {
             // A channel's definition shows nothing of its transmission queue.
             BTreeMap::new()
         } else {
-            let statistics = Request::QueueStatistics { beginning };
+            let statistics = match single_queue(display) {
+                Some(name) => Request::Client(ClientRequest::StatisticsOf(name)),
+                None => Request::QueueStatistics { beginning },
+            };
             let Reply::Queues(queues) = self.ask(statistics).await? else {
                 return Err(unexpected());
             };

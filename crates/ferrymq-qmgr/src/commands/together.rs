@@ -171,7 +171,7 @@ impl Executor<'_> {
             return true;
         }
         // If the queue manager does not say, each is told why.
-        let dynamic = self.dynamic_queues().await;
+        let dynamic = self.dynamic_queues(Some(named.clone())).await;
         dynamic.map_or(true, |dynamic| {
             named.iter().any(|name| dynamic.contains_key(name))
         })

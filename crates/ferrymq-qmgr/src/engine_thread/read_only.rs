@@ -1,6 +1,6 @@
 //! Requests that change nothing. If the queue manager ends before it answers one, nothing is in doubt.
 
-use ferrymq_engine::{DeadLetterRequest, Failure, Move, MoveTo, Request};
+use ferrymq_engine::{ClientRequest, DeadLetterRequest, Failure, Move, MoveTo, Request};
 use ferrymq_types::ReasonCode;
 
 pub(super) fn is_read_only(request: &Request) -> bool {
@@ -11,6 +11,11 @@ pub(super) fn is_read_only(request: &Request) -> bool {
         | Request::DynamicQueues
         | Request::OpenQueues
         | Request::QueueStatistics { .. }
+        | Request::Client(
+            ClientRequest::StatisticsOf(_)
+            | ClientRequest::StatisticsPage(_)
+            | ClientRequest::FindDynamic(_),
+        )
         | Request::Dump { .. }
         | Request::Account { .. }
         | Request::DeadGroups { .. }

@@ -4,7 +4,10 @@
 use std::collections::BTreeMap;
 
 use ferrymq_deadletter::{Alert, fits};
-use ferrymq_engine::{QueueStatistics, RaisedAlert, Reply, Request};
+use ferrymq_engine::{
+    ClientReply, ClientRequest, DeadLetterStatistics, Failure, QueueStatistics, RaisedAlert, Reply,
+    Request,
+};
 use ferrymq_metadata::Role;
 use ferrymq_objects::Usage;
 use ferrymq_types::{JobState, QueueName, ReasonCode, Timestamp};
@@ -13,11 +16,11 @@ use super::Wanted;
 use super::reading::{Kind, Labels, Metric, Reading};
 use crate::commands::channel_state;
 use crate::config::MetricsSection;
-use crate::engine_thread::handle::unexpected;
+use crate::engine_thread::handle::{Connection, unexpected};
 use crate::queue_managers::LocalQueueManager;
 use crate::queue_managers::QueueManagers;
 
-/// How long a scrape waits for one queue manager: half of Prometheus' default timeout.
+/// How long a scrape waits for the answer of a queue manager: half of Prometheus' default timeout.
 const ANSWER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
 
 /// The label of all objects beyond `metrics.max_objects` together.
@@ -212,23 +215,40 @@ fn age(since: Option<Timestamp>, now: Timestamp) -> f64 {
     since.map_or(0.0, |since| now.since(since).as_secs_f64())
 }
 
-/// Reads everything that is wanted.
+/// Reads everything that is wanted. The queues are left to [`add_queues`].
 pub(super) async fn read(
     queue_managers: &QueueManagers,
     wanted: &Wanted,
-) -> Result<Reading, String> {
+) -> Result<(Reading, Vec<Queues>), String> {
     let mut reading = Reading::of(wanted.family.clone());
     of_node(queue_managers, &mut reading);
+    let mut queues = Vec::new();
     for local in queue_managers.all_local() {
         // One that is stalled or has just failed is left out: `degraded` and `qmgr_up` say so.
-        let read = of_queue_manager(queue_managers, &local, wanted, &mut reading);
-        if let Ok(Err(failure)) = tokio::time::timeout(ANSWER_TIMEOUT, read).await
-            && ![ReasonCode::STOPPING, ReasonCode::IN_DOUBT].contains(&failure.reason)
-        {
-            return Err(format!("{}: {}", local.handle.name(), failure.reason));
+        let read = async {
+            let statistics = queue_statistics(&local.handle.connect()).await?;
+            in_time(of_queue_manager(
+                queue_managers,
+                &local,
+                statistics,
+                wanted,
+                &mut reading,
+            ))
+            .await
+        };
+        match read.await {
+            Ok(read) => queues.push(read),
+            Err(failure)
+                if [ReasonCode::STOPPING, ReasonCode::IN_DOUBT].contains(&failure.reason) => {}
+            Err(failure) => return Err(format!("{}: {}", local.handle.name(), failure.reason)),
         }
     }
-    Ok(reading)
+    Ok((reading, queues))
+}
+
+async fn in_time<T>(answer: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
+    let answer = tokio::time::timeout(ANSWER_TIMEOUT, answer).await;
+    answer.unwrap_or_else(|_| Err(ReasonCode::IN_DOUBT.into()))
 }
 
 fn of_node(queue_managers: &QueueManagers, reading: &mut Reading) {
@@ -252,19 +272,12 @@ fn of_node(queue_managers: &QueueManagers, reading: &mut Reading) {
 async fn of_queue_manager(
     queue_managers: &QueueManagers,
     local: &LocalQueueManager,
+    queues: BTreeMap<QueueName, QueueStatistics>,
     wanted: &Wanted,
     reading: &mut Reading,
-) -> Result<(), ferrymq_engine::Failure> {
+) -> Result<Queues, Failure> {
     let host = queue_managers.host();
     let connection = local.handle.connect();
-    let Reply::Queues(queues) = connection
-        .ask(Request::QueueStatistics {
-            beginning: String::new(),
-        })
-        .await?
-    else {
-        return Err(unexpected());
-    };
     let Reply::Alerts(raised) = connection.ask(Request::Alerts).await? else {
         return Err(unexpected());
     };
@@ -273,20 +286,76 @@ async fn of_queue_manager(
     };
     let dead = crate::engine_thread::dead_letters::statistics(&connection).await?;
     let name = local.handle.name().to_string();
-    let labels = |more: Labels| {
-        let mut labels = vec![("qmgr", name.clone())];
-        labels.extend(more);
-        labels
-    };
+    let labels = |more| labels_of(&name, more);
     let section = &host.config().metrics;
     let now = host.clock().now();
     let is_wanted = |name: &str| is_wanted(section, wanted, name);
-    super::dead_letters::add(&dead, &queues, &is_wanted, &labels, reading);
     let diagnosis = crate::channels::diagnose(&local.channels, &queues, now).await?;
     super::holds::add(&diagnosis, &is_wanted, &labels, reading);
     let queues_max = section.max_objects;
     super::outcomes::add(&connection, labels(Vec::new()), reading).await?;
     super::redistribution::add(&connection, queues_max, &is_wanted, &labels, reading).await?;
+    for (state, word) in JobState::ALL {
+        let count = jobs.iter().filter(|job| job.state == state).count();
+        let of = vec![("state", word.to_owned())];
+        reading.add(JOBS, labels(of), number(count as u64));
+    }
+    of_channels(local, &is_wanted, &labels, reading);
+    Ok(Queues {
+        name,
+        statistics: queues,
+        dead,
+        raised,
+        now,
+    })
+}
+
+/// Asks for a page at a time, so that the engine serves applications in between.
+async fn queue_statistics(
+    connection: &Connection,
+) -> Result<BTreeMap<QueueName, QueueStatistics>, Failure> {
+    let (mut queues, mut first) = (BTreeMap::new(), None);
+    loop {
+        let request = Request::Client(ClientRequest::StatisticsPage(first));
+        let Reply::Client(ClientReply::StatisticsPage(page, next)) =
+            in_time(connection.ask(request)).await?
+        else {
+            return Err(unexpected());
+        };
+        queues.extend(page);
+        if next.is_none() {
+            return Ok(queues);
+        }
+        first = next;
+    }
+}
+
+fn labels_of(queue_manager: &str, more: Labels) -> Labels {
+    let mut labels = vec![("qmgr", queue_manager.to_owned())];
+    labels.extend(more);
+    labels
+}
+
+/// The numbers of one queue manager's queues.
+pub(super) struct Queues {
+    name: String,
+    statistics: BTreeMap<QueueName, QueueStatistics>,
+    dead: DeadLetterStatistics,
+    raised: Vec<RaisedAlert>,
+    now: Timestamp,
+}
+
+/// Takes time for each queue, so it must not run on a network thread.
+pub(super) fn add_queues(
+    read: Queues,
+    section: &MetricsSection,
+    wanted: &Wanted,
+    reading: &mut Reading,
+) {
+    let (queues, raised, now) = (read.statistics, read.raised, read.now);
+    let labels = |more| labels_of(&read.name, more);
+    let is_wanted = |name: &str| is_wanted(section, wanted, name);
+    super::dead_letters::add(&read.dead, &queues, &is_wanted, &labels, reading);
     let queues = queues.iter().filter(|(name, _)| is_wanted(name.as_str()));
     let mut others: BTreeMap<&str, (Metric, f64)> = BTreeMap::new();
     for (number, (queue, q)) in queues.enumerate() {
@@ -316,13 +385,6 @@ async fn of_queue_manager(
     for (metric, sum) in others.into_values() {
         reading.add(metric, labels(vec![("queue", OTHERS.to_owned())]), sum);
     }
-    for (state, word) in JobState::ALL {
-        let count = jobs.iter().filter(|job| job.state == state).count();
-        let of = vec![("state", word.to_owned())];
-        reading.add(JOBS, labels(of), number(count as u64));
-    }
-    of_channels(local, &is_wanted, &labels, reading);
-    Ok(())
 }
 
 /// Whether an object is among those of the configuration and of the question.

@@ -20,12 +20,16 @@ use axum::routing::get;
 use ferrymq_authority::PeerPattern;
 use ferrymq_transport::PeerInfo;
 use serde::{Deserialize, Serialize};
+use tokio::sync::Mutex;
 
 use crate::node::Node;
 use crate::security;
 
 /// What `prometheus-client` writes.
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+
+/// Scrapes format their text one at a time, so that together they occupy one core at most.
+static FORMATTING: Mutex<()> = Mutex::const_new(());
 
 /// Which metrics are wanted.
 #[derive(Debug, Default, Deserialize)]
@@ -78,17 +82,27 @@ async fn metrics(
         let why = "metrics need HTTPS with a certificate that matches metrics.peers or auth.admin_peers\n";
         return (StatusCode::FORBIDDEN, why).into_response();
     }
-    let read = measures::read(node.queue_managers(), &wanted).await;
-    let text = read.and_then(|mut reading| {
-        connections::read(host.connections(), &mut reading);
-        health::read(&node, &mut reading);
-        replicas::read(node.replication(), &mut reading);
-        reading.into_text(host.config())
-    });
-    match text {
+    match scrape(node, wanted).await {
         Ok(text) => ([(header::CONTENT_TYPE, OPEN_METRICS)], text).into_response(),
         Err(why) => (StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n")).into_response(),
     }
+}
+
+async fn scrape(node: Arc<Node>, wanted: Wanted) -> Result<String, String> {
+    let (mut reading, queues) = measures::read(node.queue_managers(), &wanted).await?;
+    connections::read(node.host().connections(), &mut reading);
+    health::read(&node, &mut reading);
+    replicas::read(node.replication(), &mut reading);
+    let turn = FORMATTING.lock().await;
+    let format = move || {
+        let (_turn, config) = (turn, node.host().config());
+        for read in queues {
+            measures::add_queues(read, &config.metrics, &wanted, &mut reading);
+        }
+        reading.into_text(config)
+    };
+    let text = tokio::task::spawn_blocking(format).await;
+    text.map_err(|error| error.to_string())?
 }
 
 /// Fails when only a restart helps: Raft has stopped after a failed write.

@@ -1,8 +1,7 @@
 //! Read-only queries that span components.
 
 mod backout_result;
-
-use std::collections::BTreeMap;
+mod queues;
 
 use ferrymq_objects::Queue;
 use ferrymq_types::{ObjectId, Position, QueueName, ReasonCode, Sequence};
@@ -56,20 +55,6 @@ impl StatusHandler<'_> {
         let q = self.queues.get(self.catalog.local_of(name)?);
         let q = q.ok_or_else(|| Failure::of(ReasonCode::Q_DELETED, name))?;
         Ok((q.last_change(), question(q).into()))
-    }
-
-    /// Every dynamic queue that is served, by name.
-    pub(crate) fn dynamic_queues(&self) -> (Position, Reply) {
-        let mut position = Position::ZERO;
-        let mut queues = BTreeMap::new();
-        for (id, dynamic) in self.catalog.all_dynamic() {
-            if let Some(q) = self.queues.get(*id).filter(|q| q.definition().is_some()) {
-                position = position.max(q.last_change());
-                let name = dynamic.definition.base.name.clone();
-                queues.insert(name, dynamic.definition.clone());
-            }
-        }
-        (position, Reply::DynamicQueues(queues))
     }
 
     /// The attributes of what a handle has open, and what is on it now. With no handle, those of the queue manager.
