@@ -9,7 +9,7 @@ use ferrymq_types::{ObjectId, QueueName};
 
 use crate::catalog::{Catalog, initiated_by};
 use crate::queues::{Cause, Queues};
-use crate::work::BTreeMap;
+use crate::work::{BTreeMap, counted};
 
 #[derive(Debug, Default)]
 pub(crate) struct Events {
@@ -69,7 +69,7 @@ impl Events {
 /// The queues of each initiation queue, without those whose triggers start channels.
 fn initiated(qmgr: &QueueManager) -> BTreeMap<QueueName, Vec<ObjectId>> {
     let mut all: BTreeMap<QueueName, Vec<ObjectId>> = BTreeMap::new();
-    for queue in qmgr.queues.values() {
+    for queue in counted(qmgr.queues.values()) {
         if let Queue::Local(q) = queue
             && let Some(initiation) = initiated_by(q)
         {

@@ -103,7 +103,6 @@ impl Subscription {
 
 impl Topics {
     pub(crate) fn ended(&self) -> Vec<u64> {
-        let ended = self.subscriptions.iter().filter(|(_, it)| it.has_ended());
-        ended.map(|(number, _)| *number).collect()
+        self.ended.iter().copied().collect()
     }
 }

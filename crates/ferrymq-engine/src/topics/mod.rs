@@ -66,6 +66,8 @@ pub(crate) struct Topics {
     matcher: Matcher,
     /// When subscriptions end.
     ending: BTreeSet<(Timestamp, u64)>,
+    /// Those that have ended and still take late publications.
+    ended: BTreeSet<u64>,
     /// Topics and subscriptions that are open.
     handles: BTreeMap<(ConnectionId, HandleId), TopicHandle>,
     retained: Retained,
@@ -91,6 +93,7 @@ impl Topics {
             by_object: BTreeMap::new(),
             matcher: Matcher::default(),
             ending: BTreeSet::new(),
+            ended: BTreeSet::new(),
             handles: BTreeMap::new(),
             retained: Retained::default(),
             exchanged: BTreeSet::new(),

@@ -252,7 +252,9 @@ impl Topics {
             self.without_queue.insert(number);
         }
         self.matcher.insert(&subscription.pattern, number);
-        if !subscription.has_ended() {
+        if subscription.has_ended() {
+            self.ended.insert(number);
+        } else {
             self.by_name.insert(subscription.name().into(), number);
             if let Some(at) = subscription.ends_at() {
                 self.ending.insert((at, number));
@@ -266,6 +268,7 @@ impl Topics {
         let subscription = self.subscriptions.remove(&number)?;
         self.stop(number, &subscription);
         self.without_queue.remove(&number);
+        self.ended.remove(&number);
         if self.number_of(subscription.name()) == Some(number) {
             self.by_name.remove(subscription.name());
         }

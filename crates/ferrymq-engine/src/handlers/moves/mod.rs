@@ -295,10 +295,18 @@ impl MoveHandler<'_> {
 
     /// Gets and browses of a queue that may no longer be got from: `GET(DISABLED)` ends them with 2016.
     pub(crate) fn end_inhibited_reads(&mut self, step: &mut Step<'_>) {
-        let over: Vec<(RequestId, Failure)> = self
-            .requests
-            .iter()
-            .filter_map(|(id, pending)| Some((*id, self.inhibited(&pending.reader()?)?)))
+        self.end_inhibited(step, self.requests.iter().map(|(id, _)| *id).collect());
+    }
+
+    /// As [`Self::end_inhibited_reads`], after a change to one queue alone.
+    pub(crate) fn end_inhibited_reads_of(&mut self, step: &mut Step<'_>, queue: ObjectId) {
+        self.end_inhibited(step, self.requests.of_queue(queue));
+    }
+
+    fn end_inhibited(&mut self, step: &mut Step<'_>, reads: Vec<RequestId>) {
+        let over: Vec<(RequestId, Failure)> = reads
+            .into_iter()
+            .filter_map(|id| Some((id, self.inhibited(&self.requests.get(id)?.reader()?)?)))
             .collect();
         for (id, failure) in &over {
             if let Some(reader) = self.requests.get(*id).and_then(|pending| pending.reader()) {

@@ -5,6 +5,7 @@ use ferrymq_types::{ObjectId, Position, QueueName, Subscriber};
 
 use super::QueueAdminHandler;
 use crate::api::{Answer, Failure, Reply, Step};
+use crate::catalog::initiated_by;
 use crate::handlers::moves::move_handler;
 use crate::handlers::provisioning::provisioning_handler;
 use crate::handlers::readers::reader_handler;
@@ -56,10 +57,14 @@ impl QueueAdminHandler<'_> {
         id: ObjectId,
         attributes: &Attributes,
     ) -> Answer {
+        let before = self.catalog.dynamic(id);
+        let initiation = before.and_then(|it| initiated_by(&it.definition).cloned());
         let altered = self.catalog.alter_dynamic(id, attributes, step.now)?;
         let could_trigger = provisioning_handler!(self).adopt(&altered, step.now);
-        self.events.reindex(self.catalog);
-        move_handler!(self).end_inhibited_reads(step);
+        if initiation.as_ref() != initiated_by(&altered) {
+            self.events.reindex(self.catalog);
+        }
+        move_handler!(self).end_inhibited_reads_of(step, id);
         if could_trigger {
             self.queues.check_trigger(id, Cause::Changed);
         }
