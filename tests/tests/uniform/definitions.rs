@@ -95,10 +95,9 @@ async fn what_one_member_cannot_accept_changes_nothing_and_names_it() {
         assert_eq!(nodes.depth(node, "ORDERS").await, 1);
     }
     handle.close().await.unwrap();
-    // Each member's purge takes several steps.
-    for node in 1..=2 {
-        let filled = nodes.run_line(node, "bench put --queue ORDERS --size 32 --messages 1500");
-        assert!(filled.status.success(), "{filled:?}");
+    // More than a purge removes in one step.
+    for _ in 0..260 {
+        second.put(put_to("ORDERS", "purged")).await.unwrap();
     }
     nodes.define(1, purge).await;
     assert!(nodes.mqsc(2, 2, "DISPLAY QLOCAL(ORDERS)").await.is_err());
