@@ -31,6 +31,7 @@ pub(crate) mod inv_h3_batch_atomic;
 pub(crate) mod inv_h4_no_disagreement;
 pub(crate) mod inv_i1_token;
 pub(crate) mod inv_l1_drains;
+pub(crate) mod inv_l2_step_budget;
 pub(crate) mod inv_n1_at_most_once;
 pub(crate) mod inv_n2_loss_accounted;
 pub(crate) mod inv_o1_order;

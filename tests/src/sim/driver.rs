@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use ferrymq_engine::{
     ConnectionId, Effect, EngineBuilder, Event as EngineEvent, Input, Limits, Object, ObjectName,
-    Request, RequestId,
+    Request, RequestId, count_work,
 };
 use ferrymq_store::memory::{MemoryDisk, MemoryOptions};
 use ferrymq_store::{LogSync as _, QueueManagerStore, RecoveredRow, StoreOptions};
 use ferrymq_types::{AccountEntry, Position, ReasonCode, Standing, Timestamp};
 
-use crate::invariants::{Check, inv_f1_fenced, inv_s1_store_opens, violated};
+use crate::invariants::{Check, inv_f1_fenced, inv_l2_step_budget, inv_s1_store_opens, violated};
 use crate::sim::clients::queue_name;
 use crate::sim::node::{Answer, Asked, Asker, Held, Running};
 use crate::sim::replicas::{Group, Trouble};
@@ -347,7 +347,8 @@ impl World {
             _ => None,
         };
         let mut effects = Vec::new();
-        running.engine.step(now, input, &mut effects);
+        let ((), entries) = count_work(|| running.engine.step(now, input, &mut effects));
+        inv_l2_step_budget::check(entries)?;
         self.perform(node, run, effects)?;
         // A request that still waited comes to nothing.
         let waits = |r: &mut Running| cancelled.filter(|id| r.asked.contains_key(id));

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use ferrymq_channel::Initiator;
 use ferrymq_engine::{
     ConnectionId, Effect, Engine, EngineBuilder, Event as EngineEvent, Fetched, Input, Reply,
-    Request, RequestId, row_of,
+    Request, RequestId, count_work, row_of,
 };
 use ferrymq_store::memory::{MemoryDisk, MemoryLog, MemoryOptions, MemoryRows};
 use ferrymq_store::{LogSync as _, QueueManagerStore, RecoveredRow, ReplyGate, StoreOptions};
@@ -241,7 +241,8 @@ impl<S: Scenario> World<S> {
     pub(in crate::sim) fn step(&mut self, run: Run, input: Input) {
         let (now, mut effects) = (self.now, Vec::new());
         if let Some(running) = self.running(run) {
-            running.engine.step(now, input, &mut effects);
+            let ((), entries) = count_work(|| running.engine.step(now, input, &mut effects));
+            self.largest_step = self.largest_step.max(entries);
             self.perform(run, effects);
         }
     }

@@ -23,7 +23,7 @@ use ferrymq_objects::QueueManager;
 use ferrymq_types::{ChannelName, QueueName, Timestamp};
 
 use super::dice::Dice;
-use crate::invariants::{Check, Violation};
+use crate::invariants::{Check, Violation, inv_l2_step_budget};
 use links::Link;
 use member::Member;
 pub(super) use member::RUNTIME;
@@ -116,6 +116,8 @@ pub(super) struct World<S: Scenario> {
     pub(super) crashes: u64,
     pub(super) cuts: u64,
     events: BTreeMap<(Timestamp, u64), Event<S>>,
+    /// The most entries that a step of an engine has touched.
+    largest_step: usize,
     last_event: u64,
     links: BTreeMap<u64, Link>,
     last_link: u64,
@@ -135,6 +137,7 @@ impl<S: Scenario> World<S> {
             crashes: 0,
             cuts: 0,
             events: BTreeMap::new(),
+            largest_step: 0,
             last_event: 0,
             links: BTreeMap::new(),
             last_link: 0,
@@ -168,6 +171,7 @@ impl<S: Scenario> World<S> {
             let ((at, _), event) = next.remove_entry();
             self.now = at;
             self.handle(event)?;
+            inv_l2_step_budget::check(self.largest_step)?;
         }
         self.now = until;
         Ok(())
