@@ -82,6 +82,18 @@ def test_each_message_of_a_batch_counts_towards_max_open(dev, local, orders):
     asyncio.run(main())
 
 
+def test_a_prefetch_above_maxumsgs_strands_no_message(dev, local, orders):
+    fill(local, orders, "abcdefgh")
+    dev.mqsc("ALTER QMGR MAXUMSGS(3)")
+    try:
+        with local.consume(orders, prefetch=64) as consumer:
+            for expected in ("abc", "def", "gh"):
+                with consumer.receive_batch(PATIENCE) as batch:
+                    assert texts_of(batch) == expected
+    finally:
+        dev.mqsc("ALTER QMGR MAXUMSGS(10000)")
+
+
 WORKER = """
 import contextlib, os, sys, ferrymq
 with ferrymq.connect() as connection, connection.consume(sys.argv[1], prefetch=3) as consumer:

@@ -264,7 +264,7 @@ impl Session {
                         self.shown(consumer, shown);
                     }
                     if credit > 0 {
-                        credits.push((consumer, credit));
+                        credits.push((consumer, credit, 0));
                     }
                     continue;
                 }
@@ -326,7 +326,8 @@ impl Session {
                     continue;
                 }
                 Call::Settle(settle) => {
-                    credits.push((settle.consumer, settle.credit));
+                    let settled = u32::try_from(settle.deliveries.len()).unwrap_or(u32::MAX);
+                    credits.push((settle.consumer, settle.credit, settled));
                     Ok(Some(Call::Settle(settle)))
                 }
                 other => Ok(Some(other)),
@@ -374,7 +375,7 @@ impl Session {
     async fn ask(
         self: &Arc<Self>,
         asked: &mut Vec<Asked>,
-        credits: &mut Vec<(u64, u32)>,
+        credits: &mut Vec<(u64, u32, u32)>,
     ) -> Result<(), Failure> {
         let mut left = VecDeque::from(std::mem::take(asked));
         while let Some(slice) = Slice::first_of(&left) {
@@ -393,8 +394,8 @@ impl Session {
             };
             self.send(left.drain(..slice.calls), permit?)?;
         }
-        for (consumer, credit) in credits.drain(..) {
-            self.add_credit(consumer, credit);
+        for (consumer, credit, settled) in credits.drain(..) {
+            self.add_credit(consumer, credit, settled);
         }
         Ok(())
     }

@@ -40,7 +40,9 @@ pub(super) struct Consumer {
     sent: u64,
     shown: Option<u64>,
     credit: u32,
-    credit_max: u32,
+    /// Messages that `unit` holds. Credit beyond their limit is kept until some are settled.
+    unsettled: u32,
+    unsettled_max: u32,
     /// It has no credit, and fetches its messages.
     fetches: bool,
     /// The request that waits for messages.
@@ -107,7 +109,6 @@ impl Session {
             }
             Source::UnderCursor(_) => return Err(ReasonCode::OPTIONS_ERROR.into()),
         };
-        let credit_max = self.caller.unsettled_max();
         let consumer = Consumer {
             handle,
             handle_stays,
@@ -120,8 +121,9 @@ impl Session {
             unit,
             sent: 0,
             shown: call.tells_shown.then_some(0),
-            credit: call.credit.min(credit_max),
-            credit_max,
+            credit: call.credit,
+            unsettled: 0,
+            unsettled_max: self.caller.unsettled_max(),
             fetches,
             asking: None,
             state: State::Running,
@@ -172,11 +174,12 @@ impl Session {
         call_id: u64,
         consumer: &Consumer,
     ) -> Result<Option<RequestId>, Failure> {
-        if consumer.asking.is_some() || consumer.credit == 0 || consumer.state != State::Running {
+        let room = consumer.unsettled_max.saturating_sub(consumer.unsettled);
+        let wanted = consumer.credit.min(room);
+        if consumer.asking.is_some() || wanted == 0 || consumer.state != State::Running {
             return Ok(consumer.asking);
         }
-        self.ask_for(call_id, consumer, consumer.credit, true)
-            .map(Some)
+        self.ask_for(call_id, consumer, wanted, true).map(Some)
     }
 
     fn ask_for(
@@ -284,13 +287,11 @@ impl Session {
     }
 
     /// Lets a consumer have more messages.
-    pub(super) fn add_credit(&self, call_id: u64, credit: u32) {
+    pub(super) fn add_credit(&self, call_id: u64, credit: u32, settled: u32) {
         let mut calls = self.calls();
         if let Some(consumer) = calls.consumers.get_mut(&call_id) {
-            consumer.credit = consumer
-                .credit
-                .saturating_add(credit)
-                .min(consumer.credit_max);
+            consumer.credit = consumer.credit.saturating_add(credit);
+            consumer.unsettled = consumer.unsettled.saturating_sub(settled);
             // A failure means that the queue manager stops: then the session ends.
             consumer.asking = self.ask_for_more(call_id, consumer).unwrap_or(None);
         }
@@ -310,6 +311,9 @@ impl Session {
         }
         let count = u32::try_from(count).unwrap_or(u32::MAX);
         consumer.credit = consumer.credit.saturating_sub(count);
+        if consumer.unit.is_some() && !consumer.fetches {
+            consumer.unsettled = consumer.unsettled.saturating_add(count);
+        }
         // A failure means that the queue manager stops: then the session ends.
         consumer.asking = self.ask_for_more(call_id, consumer).unwrap_or(None);
     }
