@@ -181,7 +181,10 @@ impl BrowseHandler<'_> {
                     ) {
                         Walked::Found(key) => Some(key),
                         Walked::End => None,
-                        Walked::Rows(rows) => {
+                        Walked::Rows(mut rows) => {
+                            // Its verdicts end with the next match, so it reads more rows only as it rejects more.
+                            let examined = usize::try_from(walk.examined()).unwrap_or(usize::MAX);
+                            rows.truncate(examined.saturating_add(1).saturating_mul(4));
                             self.requests
                                 .rest_walk(step, id, Pending::Browse(p), Some(rows));
                             return Looked::Done(Lock::Stays);

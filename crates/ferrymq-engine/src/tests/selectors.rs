@@ -253,6 +253,28 @@ fn rows_are_read_in_batches_and_bodies_only_of_what_matches() {
 }
 
 #[test]
+fn regression_a_browse_reads_few_rows_and_waits_only_for_their_write_sets() {
+    let mut w = World::without_cache();
+    w.reads = false;
+    for n in 0..100 {
+        w.put(coloured(if n < 10 { "blue" } else { "red" }));
+    }
+    let browse = Browse {
+        selector: red().selector,
+        ..Browse::of(BrowseStep::First(queue_name("A")))
+    };
+    w.ask(C1, Request::Browse(browse));
+    for batch in [4, 20] {
+        let (fetch, queue, rows) = &w.row_reads[0];
+        assert_eq!(rows.len(), batch);
+        let position = w.engine.read_position(*fetch, *queue, rows);
+        assert!((batch as u64..w.engine.position().get()).contains(&position.get()));
+        w.read_rows();
+    }
+    assert_eq!(w.fetches.len(), 1);
+}
+
+#[test]
 fn what_arrives_behind_a_walk_is_not_lost_and_comes_first() {
     let mut w = World::without_cache();
     w.put(coloured("red"));
