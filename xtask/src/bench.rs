@@ -26,8 +26,8 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 
 use crate::compare;
-use crate::run::{Outcome, Workspace};
-use Part::{Compared, Own};
+use crate::run::{Outcome, Workspace, stdout};
+use Part::{Compared, Example, Own};
 use comparison::Comparison;
 use server::{Sample, Server};
 
@@ -52,6 +52,8 @@ enum Part {
     /// Takes the binary and an empty directory, prints its results and returns them.
     Own(fn(&Path, &Path, &Plan) -> Result<Value, String>),
     Compared(Comparison),
+    /// The example of this name in `ferrymq-engine`, which prints a table.
+    Example,
 }
 
 /// The parts of the benchmark, by their names in `--only` and `bench.json`.
@@ -62,6 +64,7 @@ const PARTS: &[(&str, Part)] = &[
     ),
     ("workloads", Compared(Comparison::Workloads)),
     ("deep", Compared(Comparison::Deep)),
+    ("growth", Example),
     ("order", Own(order::measure)),
     ("tls", Own(tls::measure)),
     ("channel", Compared(Comparison::Channel)),
@@ -104,6 +107,13 @@ pub(crate) fn compares(only: &[String]) -> bool {
     selected(only).any(|(_, part)| matches!(part, Compared(_)))
 }
 
+fn example(workspace: &Workspace, name: &str) -> Result<Value, String> {
+    let mut run = workspace.cargo(&["run", "--locked", "--release", "--package=ferrymq-engine"]);
+    let table = stdout(run.args(["--example", name]))?;
+    println!("{table}");
+    Ok(table.lines().collect())
+}
+
 /// The middle one.
 fn median(samples: &[Sample], of: impl Fn(&Sample) -> f64) -> f64 {
     middle(samples.iter().map(of).collect())
@@ -126,7 +136,8 @@ pub(crate) fn run(
         return Err(format!("--baseline needs one of these parts in --only: {parts}").into());
     }
     let mut packages = Vec::from_iter(compares(&plan.parts).then_some(compare::PROGRAM));
-    packages.extend(binary.is_none().then_some("ferrymq"));
+    let needs_node = selected(&plan.parts).any(|(_, part)| !matches!(part, Example));
+    packages.extend((needs_node && binary.is_none()).then_some("ferrymq"));
     let (release, target) = (compare::build(workspace, &packages)?, &workspace.target);
     let binary = binary.map_or_else(|| release.join("ferrymq"), Path::to_owned);
 
@@ -135,6 +146,7 @@ pub(crate) fn run(
     for (name, part) in selected(&plan.parts) {
         fs::create_dir_all(&directory).map_err(|e| format!("{}: {e}", directory.display()))?;
         let result = match part {
+            Example => example(workspace, name),
             Own(measure) => measure(&binary, &directory, plan),
             Compared(comparison) => comparison.measure(&release, &binary, target, plan),
         };

@@ -1,0 +1,378 @@
+//! An engine that is filled along one dimension, and the cost of each input to it.
+
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use ferrymq_engine::{
+    ClientRequest, ConnectionId, Context, Effect, Engine, EngineBuilder, Failure, Get, HandleId,
+    Input, InputUse, JmsSubscription, Object, ObjectName, OpenOptions, Put, PutOptions, Reply,
+    Request, RequestId, Source, TopicName, count_work,
+};
+use ferrymq_objects::{
+    Action, Attributes, Command, Definitions, LocalQueue, ObjectKind, Queue, QueueManager,
+};
+use ferrymq_selector::Selector;
+use ferrymq_types::{
+    AttributeValue, Epoch, MessageDescriptor, ObjectId, Persistence, Position, QueueManagerId,
+    QueueName, Timestamp, UnitOfWorkId,
+};
+
+pub(crate) const MODEL: &str = "MODEL";
+pub(crate) const CHANNEL: &str = "TO.OTHER";
+const START: Timestamp = Timestamp::from_millis(1_000_000_000);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Dimension {
+    /// On `DEEP`.
+    Messages,
+    /// Waiting on `AWAITED`.
+    Consumers,
+    /// Consumers of `AWAITED` that each wait for another property value.
+    Selectors,
+    /// Durable, each with its own topic and managed queue.
+    Subscriptions,
+    /// Half defined and half dynamic.
+    Queues,
+    /// Each with a handle and an uncommitted put.
+    Connections,
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Cost {
+    /// The entries of the largest step.
+    pub(crate) entries: usize,
+    pub(crate) time: Duration,
+}
+
+pub(crate) fn name<T: std::str::FromStr<Err: Debug>>(text: &str) -> T {
+    text.parse().expect("a valid name")
+}
+
+pub(crate) fn attributes(kind: ObjectKind, pairs: &[(&str, &str)]) -> Attributes {
+    let read = pairs.iter().map(|&(keyword, value)| {
+        let spec = kind.attribute(keyword).expect("a keyword");
+        (keyword.to_owned(), spec.form.read(value).expect("a value"))
+    });
+    read.collect()
+}
+
+pub(crate) fn topic(string: &str) -> TopicName {
+    TopicName {
+        object: String::new(),
+        string: string.to_owned(),
+    }
+}
+
+pub(crate) fn selector(text: &str) -> Option<Arc<Selector>> {
+    Some(Arc::new(Selector::parse(text).expect("a selector")))
+}
+
+pub(crate) fn message(queue: &str, syncpoint: Option<UnitOfWorkId>) -> Put {
+    Put {
+        object: Object::Named(ObjectName::local(name(queue))),
+        descriptor: MessageDescriptor::default(),
+        priority: None,
+        persistence: Some(Persistence::Persistent),
+        header: Bytes::new(),
+        body: Bytes::from_static(b"body"),
+        context: Context::Default,
+        options: PutOptions::default(),
+        syncpoint,
+        logical_order: false,
+        token: None,
+    }
+}
+
+pub(crate) fn durable(name: &str) -> ClientRequest {
+    let mut wanted = JmsSubscription::default();
+    (wanted.name, wanted.topic) = (Some(name.to_owned()), topic(name));
+    (wanted.durable, wanted.shared) = (true, true);
+    ClientRequest::AttachSubscription(Box::new(wanted))
+}
+
+pub(crate) fn add_queue(definitions: &mut QueueManager, number: u64) {
+    let name: QueueName = name(&format!("Q.{number}"));
+    let mut queue = LocalQueue::with_defaults(name.clone());
+    queue.base.id = ObjectId::new(1_000 + number);
+    definitions.queues.insert(name, Queue::Local(queue));
+}
+
+/// QM1 is a member of a uniform cluster, which adds work to several requests.
+fn definitions() -> QueueManager {
+    let define = |kind, name: &str, pairs: &[(&str, &str)]| Action::Define {
+        kind,
+        name: name.into(),
+        attributes: attributes(kind, pairs),
+        like: None,
+        replace: false,
+    };
+    let queue = |name: &str| define(ObjectKind::LocalQueue, name, &[("MAXDEPTH", "999999")]);
+    let dead = [("DEADQ", AttributeValue::text("DLQ"))];
+    let actions = [
+        queue("DEEP"),
+        queue("AWAITED"),
+        queue("BUSY"),
+        queue("SMALL"),
+        queue("DLQ"),
+        Action::AlterQueueManager {
+            attributes: dead.into_iter().collect(),
+        },
+        define(ObjectKind::ModelQueue, MODEL, &[("DEFTYPE", "TEMPDYN")]),
+        define(ObjectKind::LocalQueue, "OTHER", &[("USAGE", "XMITQ")]),
+        define(
+            ObjectKind::RemoteQueue,
+            "REMOTE",
+            &[("RNAME", "Q"), ("RQMNAME", "OTHER")],
+        ),
+        define(
+            ObjectKind::SenderChannel,
+            CHANNEL,
+            &[("CONNAME", "other(1414)"), ("XMITQ", "OTHER")],
+        ),
+    ];
+    let (mut all, mut index) = (Definitions::new(), 0_u8);
+    all.command_version = Command::VERSION;
+    let mut apply = |member: u8, action| {
+        index += 1;
+        let command = Command::new(
+            name(&format!("QM{member}")),
+            START,
+            [index; 16],
+            None,
+            action,
+        );
+        all.apply(index.into(), &command).expect("a valid command");
+    };
+    for member in [1, 2] {
+        let (id, node) = (QueueManagerId::new([member; 16]), member.into());
+        apply(member, Action::CreateQueueManager { id, node });
+        let (kind, pairs) = (
+            ObjectKind::ClusterReceiverChannel,
+            [("CONNAME", "host"), ("CLUSTER", "C")],
+        );
+        apply(member, define(kind, &format!("TO.QM{member}"), &pairs));
+
+        let attributes = [("UNICLUS", AttributeValue::text("C"))]
+            .into_iter()
+            .collect();
+        apply(member, Action::AlterQueueManager { attributes });
+    }
+    actions.into_iter().for_each(|action| apply(1, action));
+    Arc::unwrap_or_clone(all.known_by(&name("QM1")).expect("it was created"))
+}
+
+fn variant(kind: &str, value: &impl Debug) -> String {
+    let text = format!("{value:?}");
+    let variant = text.split([' ', '(']).next().unwrap_or_default();
+    format!("{kind}::{variant}")
+}
+
+fn row_of(request: &Request) -> String {
+    match request {
+        Request::Client(ClientRequest::Topics(inner)) => variant("TopicRequest", inner),
+        Request::Client(ClientRequest::HandOver(inner)) => variant("HandOverRequest", inner),
+        Request::Client(inner) => variant("ClientRequest", inner),
+        Request::DeadLetters(inner) => variant("DeadLetterRequest", inner),
+        other => variant("Request", other),
+    }
+}
+
+pub(crate) struct Rig {
+    engine: Engine,
+    pub(crate) definitions: QueueManager,
+    pub(crate) connection: ConnectionId,
+    pub(crate) now: Timestamp,
+    last_number: u64,
+    /// By row, since they were last taken.
+    pub(crate) costs: BTreeMap<String, Cost>,
+}
+
+impl Rig {
+    pub(crate) fn filled(dimension: Dimension, size: u64) -> Self {
+        let mut definitions = definitions();
+        let defined = if dimension == Dimension::Queues {
+            size / 2
+        } else {
+            0
+        };
+        (0..defined).for_each(|number| add_queue(&mut definitions, number));
+        let builder = EngineBuilder::new(
+            Arc::new(definitions.clone()),
+            Epoch::new(1),
+            Position::ZERO,
+            START,
+        );
+        let mut engine = builder.finish(&mut Vec::new());
+        engine.raise_command_version(Command::VERSION);
+        let mut rig = Self {
+            engine,
+            definitions,
+            connection: ConnectionId(0),
+            now: START,
+            last_number: size,
+            costs: BTreeMap::new(),
+        };
+        (defined..size).for_each(|number| rig.add(dimension, number));
+        rig.costs.clear();
+        rig
+    }
+
+    fn add(&mut self, dimension: Dimension, number: u64) {
+        if dimension != Dimension::Messages {
+            self.connect();
+        }
+        match dimension {
+            Dimension::Messages => self.put(message("DEEP", None)),
+            Dimension::Consumers => {
+                self.wait(None);
+            }
+            Dimension::Selectors => {
+                self.wait(selector(&format!("tenant = 't{number}'")));
+            }
+            Dimension::Subscriptions => {
+                self.client(durable(&format!("s{number}")));
+            }
+            Dimension::Queues => {
+                self.open(MODEL);
+            }
+            Dimension::Connections => {
+                self.open("BUSY");
+                let unit = self.begin();
+                self.put(message("BUSY", Some(unit)));
+            }
+        }
+    }
+
+    pub(crate) const fn number(&mut self) -> u64 {
+        self.last_number += 1;
+        self.last_number
+    }
+
+    pub(crate) fn unit(&mut self) -> UnitOfWorkId {
+        UnitOfWorkId::new(u128::from(self.number()).to_le_bytes())
+    }
+
+    pub(crate) fn id_of(&self, queue: &str) -> ObjectId {
+        self.engine.queue_id(&name(queue)).expect("a local queue")
+    }
+
+    #[allow(
+        clippy::disallowed_methods,
+        reason = "it measures the engine from outside"
+    )]
+    pub(crate) fn step(&mut self, row: &str, input: Input) -> Vec<Effect> {
+        let (mut effects, started) = (Vec::with_capacity(8), Instant::now());
+        let (_, entries) = count_work(|| {
+            self.engine.step(self.now, input, &mut effects);
+            self.engine.next_tick()
+        });
+        let time = started.elapsed();
+        let cost = self.costs.entry(row.to_owned()).or_default();
+        (cost.entries, cost.time) = (cost.entries.max(entries), cost.time + time);
+        effects
+    }
+
+    pub(crate) fn input(&mut self, input: Input) {
+        self.step(&variant("Input", &input), input);
+    }
+
+    /// Returns `None` if the request waits.
+    pub(crate) fn send_as(
+        &mut self,
+        row: &str,
+        request: Request,
+    ) -> Option<Result<Reply, Failure>> {
+        let asked = RequestId(self.number());
+        let input = Input::Requests {
+            connection: self.connection,
+            requests: vec![(asked, request)],
+        };
+        self.step(row, input)
+            .into_iter()
+            .find_map(|effect| match effect {
+                Effect::Reply { id, reply, .. } if id == asked => Some(reply),
+                _ => None,
+            })
+    }
+
+    /// For a request that may wait or be refused.
+    pub(crate) fn send(&mut self, request: Request) {
+        self.send_as(&row_of(&request), request);
+    }
+
+    pub(crate) fn ask(&mut self, request: Request) -> Reply {
+        let row = row_of(&request);
+        match self.send_as(&row, request) {
+            Some(Ok(reply)) => reply,
+            other => panic!("{row}: {other:?}"),
+        }
+    }
+
+    pub(crate) fn client(&mut self, request: ClientRequest) -> Reply {
+        self.ask(Request::Client(request))
+    }
+
+    pub(crate) fn connect(&mut self) {
+        self.connection = ConnectionId(self.number());
+        self.input(Input::Connected {
+            connection: self.connection,
+            application: "growth".to_owned(),
+        });
+    }
+
+    pub(crate) fn put(&mut self, put: Put) {
+        self.ask(Request::Put(Box::new(put)));
+    }
+
+    pub(crate) fn begin(&mut self) -> UnitOfWorkId {
+        let id = self.unit();
+        self.ask(Request::Begin { id });
+        id
+    }
+
+    /// Returns the handle and the resolved name.
+    pub(crate) fn open(&mut self, queue: &str) -> (HandleId, QueueName) {
+        self.open_selecting(queue, None)
+    }
+
+    fn open_selecting(
+        &mut self,
+        queue: &str,
+        selector: Option<Arc<Selector>>,
+    ) -> (HandleId, QueueName) {
+        let options = OpenOptions {
+            input: Some(InputUse::Shared),
+            browse: true,
+            output: true,
+            inquire: true,
+            set: true,
+            ..OpenOptions::default()
+        };
+        let open = Request::Open {
+            name: ObjectName::local(name(queue)),
+            options,
+            dynamic_name: (queue == MODEL).then(|| "REPLY.*".to_owned()),
+            selector,
+        };
+        let Reply::Opened(opened) = self.ask(open) else {
+            panic!("{queue} was not opened");
+        };
+        (opened.handle, name(&opened.resolved_queue))
+    }
+
+    /// Starts a consumer of `AWAITED`.
+    pub(crate) fn wait(&mut self, selector: Option<Arc<Selector>>) -> RequestId {
+        let ((handle, _), id) = (self.open_selecting("AWAITED", selector), self.unit());
+        self.client(ClientRequest::BeginPrefetch { id });
+        let get = Get {
+            wait_until: Some(START.saturating_add(Duration::from_secs(86_400))),
+            ..Get::of(Source::Handle(handle))
+        };
+        let answer = self.send_as("Request::Get", Request::Get(get));
+        assert!(answer.is_none(), "{answer:?}");
+        RequestId(self.last_number)
+    }
+}
