@@ -84,27 +84,36 @@ const fn is_consumer(get: &PendingGet) -> bool {
     get.only.is_none() && get.wanted.ids.sequence.is_none()
 }
 
-/// Whether a get takes every single message and every complete group that its selector matches, and is no requester's.
+/// The `MsgSeqNumber` that a get asks for in any group, unless it is the first.
+fn later_number(get: &PendingGet) -> Option<u32> {
+    let number = get.wanted.ids.message_sequence_number;
+    number.filter(|number| *number != 1 && !has_ids(&get.wanted))
+}
+
+/// Whether a get takes every single message and every complete group that its filter matches, and is no requester's.
 pub(super) fn takes_any_match(get: &PendingGet) -> bool {
-    let wanted = &get.wanted;
-    matches!(wanted.reach, Reach::Get(_))
-        && !has_ids(wanted)
-        && wanted
-            .ids
-            .message_sequence_number
-            .is_none_or(|number| number == 1)
+    matches!(get.wanted.reach, Reach::Get(_)) && !has_ids(&get.wanted)
 }
 
 pub(super) fn filter_of(get: &PendingGet, ids: MatchIds) -> ConsumerFilter {
     let selector = get.walk.as_ref().map(|walk| Arc::clone(walk.selector()));
-    ConsumerFilter::new(ids, selector)
+    let numbered = later_number(get).and_then(|number| {
+        let rest = selector.as_ref().map(|it| format!(" AND ({it})"));
+        let rest = rest.unwrap_or_default();
+        let text = format!("Root.MQMD.MsgSeqNumber = {number}{rest}");
+        text.parse().ok().map(Arc::new)
+    });
+    ConsumerFilter::new(ids, numbered.or(selector))
 }
 
 impl Demand {
     /// Returns whether the other members should hear of it at once.
     pub(super) fn note_get(&mut self, get: &PendingGet, now: Timestamp) -> bool {
         // In logical order the engine adds the group id.
-        if !is_consumer(get) || has_ids(&Wanted::new(get.get.matching)) {
+        if !is_consumer(get)
+            || has_ids(&Wanted::new(get.get.matching))
+            || later_number(get).is_some()
+        {
             return false;
         }
         let handle = get.get.source.handle().map(|id| (get.connection, id));
@@ -131,7 +140,7 @@ impl Demand {
         waiting: Option<RequestId>,
         now: Timestamp,
     ) -> bool {
-        let by_id = has_ids(&get.wanted);
+        let by_id = has_ids(&get.wanted) || later_number(get).is_some();
         let is_known =
             |id| (!by_id && get.get.source.handle().is_some()) || self.waits.contains_key(&id);
         if !is_consumer(get) || waiting.is_some_and(is_known) {

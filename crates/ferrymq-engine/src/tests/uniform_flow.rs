@@ -536,3 +536,33 @@ fn regression_a_selective_consumer_that_waits_for_a_batch_is_idle_beside_other_m
     }
     assert!(is_idle(&mut bench));
 }
+
+#[test]
+fn regression_a_get_by_sequence_number_takes_its_group_from_a_busy_consumer() {
+    let mut waiting = bench();
+    let mut get = open(&mut waiting);
+    get.matching.message_sequence_number = Some(2);
+    get.wait_until = waiting.w.until(HOUR);
+    waiting.w.ask(C2, Request::Get(get));
+    for _ in 0..5 {
+        pass(&mut waiting, PRESENCE_INTERVAL);
+    }
+    assert!(is_idle(&mut waiting));
+    let announced = presence(&mut waiting);
+    let consumers = &announced.offers[&queue_name("U")].consumers;
+    let selectors: Vec<_> = consumers.keys().map(ConsumerFilter::selector).collect();
+    assert_eq!(selectors, [Some("Root.MQMD.MsgSeqNumber = 2")]);
+
+    let mut busy = super::redistribution::bench_with_group();
+    busy.w.put(Put {
+        priority: Priority::new(9),
+        ..put("U", "in work")
+    });
+    let get = open(&mut busy);
+    busy.w.answer(C2, Request::Get(get)).1.unwrap();
+    idle(&mut busy, "QM2", selectors[0], Readiness::Waiting);
+    for _ in 0..5 {
+        pass(&mut busy, PRESENCE_INTERVAL);
+    }
+    assert_eq!(busy.waiting(), [2, 0, 0]);
+}

@@ -1,5 +1,7 @@
 //! Moves messages from the busy consumers here to idle ones on other members.
 
+use ferrymq_selector::QueuedFields;
+
 use super::{Parcel, RedistributeHandler, Round, wish_of};
 use crate::api::{ConsumerFilter, Step};
 use crate::handlers::moves::move_handler;
@@ -53,8 +55,12 @@ impl RedistributeHandler<'_> {
         let Some(wish) = wish_of(parcel, &rows, step.now) else {
             return;
         };
+        let now = step.now;
         let selects = |filter: &ConsumerFilter| {
-            !(wish.is_addressed && filter.is_any()) && filter.matches(&wish.message)
+            let mut messages = parcel.iter().zip(&rows).map(|((_, entry), row)| {
+                QueuedFields::new(&row.descriptor, &row.header, entry.backout_count, now)
+            });
+            !(wish.is_addressed && filter.is_any()) && messages.any(|it| filter.matches(&it))
         };
         let queue = self.queues.get(round.queue);
         let here = self.redistribution.claim_here(round.queue, &wish);
