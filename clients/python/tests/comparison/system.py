@@ -143,7 +143,8 @@ class System:
 
     async def fail(self, node):
         """Kills a node. Its replicated members fail over, and the others restart with it."""
-        await self._run("replica", "status", "--wait")
+        if self.members.keys() - {it.name for it in self._cluster.nodes}:
+            await self._run("replica", "status", "--wait")
         node.stop()
         for member in self.members.keys() - {node.name}:
             await self._locate(member)
