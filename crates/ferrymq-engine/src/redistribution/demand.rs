@@ -282,6 +282,16 @@ impl Demand {
             .max()
     }
 
+    /// The consumers that keep messages here, other than by id.
+    pub(super) fn keeping(
+        &self,
+        queue: ObjectId,
+    ) -> impl Iterator<Item = (ConsumerFilter, Readiness)> {
+        let all = self.interests.get(&queue).into_iter().flatten();
+        all.filter(|(filter, _)| !filter.has_ids())
+            .map(|(filter, interest)| (filter.clone(), interest.keeps))
+    }
+
     /// The readiness of the consumers that take every message.
     pub(super) fn keeps_all(&self, queue: ObjectId) -> Option<Readiness> {
         let interest = self

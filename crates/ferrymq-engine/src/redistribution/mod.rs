@@ -11,6 +11,7 @@
 //! - Nothing here survives a restart.
 
 mod announcement;
+mod claims;
 mod demand;
 mod pauses;
 mod peers;

@@ -190,7 +190,7 @@ impl Redistribution {
         };
         self.aim_sharing(queue);
         let keeps_all = self.demand.keeps_all(id);
-        let (mut searches, mut lookups) = (false, Vec::new());
+        let (mut searches, mut lookups) = (BTreeSet::new(), Vec::new());
         for (filter, readiness) in self.peers.consumers(queue.name()) {
             if filter.has_ids() {
                 lookups.push(Wanted::new(filter.ids()));
@@ -199,13 +199,16 @@ impl Redistribution {
                 wanted.selected = filter
                     .parsed_selector()
                     .and_then(|it| Equality::of(it)?.id());
-                searches |= wanted.selected.is_none();
-                lookups.extend(wanted.selected.map(|_| wanted));
+                if wanted.selected.is_some() {
+                    lookups.push(wanted);
+                } else {
+                    searches.insert((filter.clone(), *readiness));
+                }
             }
         }
         let purpose = if self.is_suspended && self.peers.is_offered(queue.name()) {
             Purpose::Drain
-        } else if searches {
+        } else if !searches.is_empty() {
             Purpose::Search
         } else if lookups.is_empty() {
             return;
@@ -214,6 +217,9 @@ impl Redistribution {
         };
         let again = cause == Cause::Anything || (cause == Cause::WeakerClaim && scan.has_kept());
         scan.aim(purpose, again);
+        if purpose == Purpose::Search {
+            scan.note_consumers(self.demand.keeping(id).collect(), searches);
+        }
         let found = lookups.iter().flat_map(|wanted| {
             let next = |after| queue.find(wanted, after, &BTreeSet::new());
             std::iter::successors(next(None), move |key| next(Some(*key)))

@@ -2,8 +2,10 @@
 
 use std::ops::Bound::{Excluded, Unbounded};
 
+use ferrymq_selector::QueuedFields;
 use ferrymq_types::{MessageRow, ObjectId, Sequence, Timestamp};
 
+use super::claims::{Claims, Consumers};
 use super::transit;
 use crate::api::MatchIds;
 use crate::entry::Key;
@@ -46,6 +48,9 @@ pub(crate) struct Scan {
     pass: Option<Pass>,
     /// Another pass follows. Starting over instead might never reach the end of a deep queue.
     repeats: bool,
+    claims: Claims,
+    /// The pass starts over instead of advancing.
+    turns_back: bool,
     /// Messages to judge before the pass goes on.
     marked: BTreeSet<Key>,
     /// A consumer here has a claim on a message that was judged.
@@ -116,27 +121,58 @@ impl Scan {
     pub(super) fn aim(&mut self, purpose: Purpose, again: bool) {
         let is_new = std::mem::replace(&mut self.purpose, purpose) != purpose;
         self.is_paused = false;
-        if purpose != Purpose::Lookup && (is_new || again) {
-            self.restart();
-        } else if is_new {
-            (self.pass, self.repeats) = (None, false);
+        match (purpose == Purpose::Lookup, is_new) {
+            (true, true) => (self.pass, self.repeats) = (None, false),
+            (false, true) => self.start_over(),
+            (false, false) if again => self.restart(),
+            _ => {}
         }
+    }
+
+    /// Follows [`Self::aim`] with the consumers that a search depends on.
+    pub(super) fn note_consumers(&mut self, here: Consumers, elsewhere: Consumers) {
+        let fits = self.claims.update(here, elsewhere);
+        if !self.repeats {
+            self.claims.begin_pass();
+        } else if !fits {
+            self.start_over();
+        }
+    }
+
+    /// Whether a message would overtake one that the pass has left behind. If so, the pass starts over.
+    pub(crate) fn turns_back_at(&mut self, message: &QueuedFields<'_>) -> bool {
+        self.turns_back = self.repeats && self.claims.have_changed_for(message);
+        self.turns_back
     }
 
     fn restart(&mut self) {
         self.repeats = matches!(self.pass, Some(Pass::Available(Some(_)) | Pass::Delayed(_)));
         if !self.repeats {
-            (self.pass, self.has_kept) = (Some(Pass::Available(None)), false);
+            self.start_over();
         }
     }
 
-    /// Has a message judged. Returns `false` if there are so many that a pass takes their place.
+    /// The pass finds the marked messages too, in their order.
+    fn start_over(&mut self) {
+        self.marked.clear();
+        self.begin_pass();
+    }
+
+    fn begin_pass(&mut self) {
+        self.pass = Some(Pass::Available(None));
+        (self.repeats, self.has_kept) = (false, false);
+        self.claims.begin_pass();
+    }
+
+    /// Has a message judged. Returns `false` if there are so many that a pass must find the rest.
     pub(super) fn mark(&mut self, key: Key) -> bool {
         self.marked.insert(key);
         let fits = self.marked.len() <= SELECTION_BEHIND_MAX;
-        if !fits {
-            self.marked.clear();
-            self.restart();
+        if !fits && self.repeats {
+            self.start_over();
+        } else if !fits {
+            self.marked.pop_last();
+            self.begin_pass();
         }
         fits
     }
@@ -203,6 +239,9 @@ impl Scan {
     }
 
     pub(crate) fn advance(&mut self, found: Found) {
+        if std::mem::take(&mut self.turns_back) {
+            return self.start_over();
+        }
         self.marked.remove(&found.key);
         self.rows.remove(&found.key.sequence);
         self.pass = found.pass.or(self.pass);

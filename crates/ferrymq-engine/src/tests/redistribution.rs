@@ -16,7 +16,7 @@ use crate::limits::{
     INCOMPLETE_GROUP_WAIT, MOVE_REST, MOVE_STALL, MOVE_WINDOW, POLLING_PERIOD, PRESENCE_INTERVAL,
 };
 use crate::{
-    ClientReply, ClientRequest, ConsumerFilter, Get, Object, ObjectName, Offer, Presence,
+    ClientReply, ClientRequest, ConsumerFilter, Get, MatchIds, Object, ObjectName, Offer, Presence,
     Readiness, Reply, Request, SenderClaim, Source,
 };
 
@@ -142,6 +142,67 @@ fn a_member_that_confirms_nothing_holds_a_bounded_backlog_for_a_bounded_time() {
         on_their_way.checked_add(bench.w.depth("U")),
         MOVE_WINDOW.checked_add(1)
     );
+}
+
+/// QM2 has room for `room` messages of `U`, and a consumer for each of `encodings`.
+fn select(bench: &mut Bench, encodings: &[u8], room: u32) {
+    let consumer = |encoding: &u8| {
+        let filter = ConsumerFilter::new(MatchIds::default(), Some(by_encoding(*encoding)));
+        (filter, Readiness::Waiting)
+    };
+    let offer = Offer {
+        room,
+        grant: 1,
+        consumers: encodings.iter().map(consumer).collect(),
+        ..Offer::default()
+    };
+    let mut presence = Presence::new(ClusterName::new("C").unwrap());
+    presence.offers.insert(queue_name("U"), offer);
+    let request = ClientRequest::SetPresence(qmgr_name("QM2"), Some(Arc::new(presence)));
+    bench.w.done(C1, Request::Client(request));
+}
+
+fn by_encoding(encoding: u8) -> Arc<ferrymq_selector::Selector> {
+    Arc::new(format!("Root.MQMD.Encoding = {encoding}").parse().unwrap())
+}
+
+/// The search has stopped at any point, in a backlog or among new messages, when the even messages become free to move.
+#[test]
+fn regression_messages_keep_their_order_when_consumers_change_during_a_search() {
+    let points = (0..=8).flat_map(|backlog| (0..=4).map(move |room| (backlog, room)));
+    for ((backlog, room), leaves) in points.flat_map(|it| [(it, false), (it, true)]) {
+        let mut bench = bench();
+        if leaves {
+            let request = Request::Open {
+                name: ObjectName::local(queue_name("U")),
+                options: SHARED,
+                dynamic_name: None,
+                selector: Some(by_encoding(0)),
+            };
+            let Ok(Reply::Opened(opened)) = bench.w.answer(C2, request).1 else {
+                panic!("not opened");
+            };
+            let get = Request::Get(Get::of(Source::Handle(opened.handle)));
+            bench.w.answer(C2, get).1.unwrap();
+            pass(&mut bench, PRESENCE_INTERVAL);
+        }
+        for number in 0..=8_u8 {
+            if number == backlog {
+                select(&mut bench, if leaves { &[0, 1] } else { &[1] }, room);
+            }
+            let mut put = put("U", &number.to_string());
+            put.descriptor.encoding = (number & 1).into();
+            bench.w.put(put);
+        }
+        bench.w.disconnect(C2);
+        pass(&mut bench, MOVE_REST.saturating_add(PRESENCE_INTERVAL));
+        select(&mut bench, &[0, 1], 100);
+        let moved = bench.w.browse_texts(&transmission_queue("QM2")).concat();
+        for expected in ["02468", "1357"] {
+            let found: String = moved.chars().filter(|it| expected.contains(*it)).collect();
+            assert_eq!(found, expected, "{backlog} {room} {leaves}");
+        }
+    }
 }
 
 #[test]

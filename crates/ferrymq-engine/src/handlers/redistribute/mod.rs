@@ -209,6 +209,7 @@ impl RedistributeHandler<'_> {
         match choice {
             Choice::Stay => {}
             Choice::Wait => round.scan.pause(),
+            Choice::Move(_) if round.scan.turns_back_at(&wish.message) => {}
             Choice::Move(target) => self.send(step, round, parcel, rows, &target),
         }
     }
