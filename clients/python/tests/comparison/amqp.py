@@ -78,9 +78,11 @@ def _refusal(error):
     return RefusedError(int(reason[0]) if reason else condition, text, member[0] if member else "")
 
 
-def terminus(code, address, capabilities, durable=False):
+def terminus(code, address, capabilities, durable=False, browses=False):
     lifetime = [1, Symbol("never")] if durable else [0, Symbol("link-detach")]
     unused = [None] * (7 if code == SOURCE else 3)
+    if browses:
+        unused[3] = Symbol("copy")
     return Described(code, [address, *lifetime, *unused, capabilities])
 
 

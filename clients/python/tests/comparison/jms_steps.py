@@ -6,7 +6,7 @@ from .program import agreed, outcome, same
 # The variants of the server's `Call` that these steps cause.
 CALLS = {
     *("AttachSubscription", "FindSubscription", "Unsubscribe", "CreateQueue"),
-    *("Prefetch", "Fetch", "Interrupt", "Return", "Leave"),
+    *("Prefetch", "Fetch", "Interrupt", "Return", "Leave", "BrowsePage"),
 }
 _ALL = 1000
 
@@ -68,6 +68,17 @@ async def receive(program, app):
     await detach(program, links, unsubscribe=kind == "lookup")
 
 
+async def browse(program, app):
+    """A browser sees the part of the queue that is on its member, and takes nothing."""
+    await send(program, app)
+    source = terminus(SOURCE, f"AUTO.{program.lane}", ("queue",), browses=True)
+    links = await attach(program, name="browser", source=source)
+    single, cluster = [await link.take(_ALL, ACCEPTED, drain=True) for link in links]
+    assert single
+    same(sorted(set(single) & set(cluster)), sorted(cluster))
+    await detach(program, links)
+
+
 async def take_the_rest(program):
     for fields in program.links.values():
         links = await attach(program, **fields)
@@ -75,4 +86,4 @@ async def take_the_rest(program):
         await detach(program, links, unsubscribe=True)
 
 
-STEPS = {send: 2, receive: 8}
+STEPS = {send: 1, browse: 1, receive: 8}
