@@ -301,7 +301,7 @@ fn count(queues: &mut BTreeMap<ObjectId, StoredQueue>, row: RecoveredRow) {
         RecoveredRow::Queue { queue: id, row } => {
             let queue = queues.entry(id).or_insert_with(|| none(id));
             queue.name = Some(row.name.to_string());
-            queue.dynamic = row.definition.is_some();
+            queue.dynamic = ferrymq_engine::defines_queue(&row);
             queue.closed = row.closed;
         }
         RecoveredRow::Message { queue: id, row, .. } => {

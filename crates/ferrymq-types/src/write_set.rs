@@ -169,6 +169,7 @@ pub struct QueueRow {
     /// A message stopped it, as the definition stood that was altered at this time: nobody gets anything from it until an alteration.
     pub faulted: Option<Timestamp>,
     /// The definition of a permanent dynamic queue, by keywords: no command made it, so that nobody else knows it.
+    /// From store revision 1 on, the list of any queue also has `PURGETO` and `PURGEBY` while the queue is being purged.
     pub definition: Option<Vec<(String, AttributeValue)>>,
 }
 

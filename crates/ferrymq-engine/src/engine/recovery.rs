@@ -108,8 +108,8 @@ impl EngineBuilder {
     }
 
     /// A queue.
-    pub fn queue(&mut self, queue: ObjectId, row: QueueRow) {
-        self.engine.queues.recover_queue(queue, &row);
+    pub fn queue(&mut self, queue: ObjectId, mut row: QueueRow) {
+        self.engine.queues.recover_queue(queue, &mut row);
         if let Some(definition) = row.definition {
             provisioning_handler!(self.engine).recover_dynamic(
                 &mut self.engine.events,
@@ -192,7 +192,7 @@ impl EngineBuilder {
         let unknown: Vec<(ObjectId, QueueName, u64)> = engine
             .queues
             .iter()
-            .filter(|q| q.definition().is_none() && !q.is_purging())
+            .filter(|q| q.definition().is_none() && !engine.queues.is_purging_deleted(q.id()))
             .map(|q| (q.id(), q.name().clone(), q.depth()))
             .collect();
         queue_admin_handler!(engine).drop_queues(&mut step);

@@ -36,13 +36,21 @@ pub(crate) enum Undefined {
 impl QueueState {
     /// Its row.
     pub(crate) fn row(&self) -> QueueRow {
-        QueueRow {
+        self.row_with(self.definition.as_deref())
+    }
+
+    pub(super) fn row_with(&self, definition: Option<&LocalQueue>) -> QueueRow {
+        let mut row = QueueRow {
             name: self.name.clone(),
             closed: self.closed,
             trigger_used: self.trigger_used,
             faulted: self.faulted,
-            definition: self.definition.as_deref().and_then(stored_definition),
+            definition: definition.and_then(stored_definition),
+        };
+        if let Some(mark) = &self.purge_mark {
+            mark.add_to(&mut row);
         }
+        row
     }
 }
 
@@ -168,7 +176,7 @@ impl Queues {
             self.unserved.remove(&id);
             return Undefined::Unchanged;
         };
-        if q.definition.is_none() && q.is_purging() {
+        if self.purges.retires(id) {
             return Undefined::Unchanged;
         }
         let was_defined = q.definition.take().is_some();

@@ -64,7 +64,7 @@ impl Queues {
             })
         });
         queues.flat_map(move |q| {
-            q.entries(Unbounded)
+            q.entries(Excluded(q.purged_up_to))
                 .filter(|(_, entry)| !entry.is_persistent() && entry.state != State::Channel)
                 .filter_map(move |(sequence, entry)| dump_item(bodies, q, sequence, &entry))
         })

@@ -1,16 +1,20 @@
 //! Purges: the removal of all messages of a queue, a page in each step.
 //!
 //! A purge covers the messages that the queue had when it began. They are hidden at once, and count in the depth until they are removed.
+//! A command's purge that outlasts its first step is [stored](super::purge_mark) before it removes anything.
 
 use std::ops::Bound::{Excluded, Unbounded};
 
-use ferrymq_types::{ObjectId, Sequence};
+use ferrymq_types::{Change, ObjectId, Sequence};
 
 use super::Queues;
 use super::criteria::Wanted;
+use super::purge_mark::PurgeMark;
 use super::queue::QueueState;
-use crate::api::{RequestId, State};
+use crate::api::{RequestId, State, Step};
+use crate::catalog::Catalog;
 use crate::entry::{Entry, Key};
+use crate::journal::Journal;
 use crate::limits::PURGE_PAGE;
 use crate::work::{BTreeMap, BTreeSet};
 
@@ -49,6 +53,10 @@ impl Purges {
         later
             .chain(self.by_queue.range(..self.turn))
             .map(|(id, _)| *id)
+    }
+
+    pub(super) fn retires(&self, id: ObjectId) -> bool {
+        self.by_queue.get(&id).is_some_and(|it| it.retires)
     }
 
     pub(super) fn is_due(&self) -> bool {
@@ -136,6 +144,50 @@ impl Queues {
         who.clone_into(&mut purge.who);
         purge.waiters.extend(waiter);
         purge.retires |= self.retiring.remove(&id);
+    }
+
+    /// Whether a restart could find the purge of a served queue partly done.
+    pub(crate) fn purge_needs_mark(&self, id: ObjectId) -> bool {
+        let room = PURGE_PAGE.saturating_sub(self.purges.examined) as u64;
+        self.get(id)
+            .is_some_and(|q| q.row_written && q.definition.is_some() && q.depth() > room)
+    }
+
+    pub(crate) fn mark_purge(
+        &mut self,
+        journal: &mut Journal,
+        step: &mut Step<'_>,
+        id: ObjectId,
+        who: &str,
+    ) {
+        if let Some(q) = self.by_id.get_mut(&id) {
+            let (last, who) = (q.purged_up_to, who.to_owned());
+            q.purge_mark = Some(Box::new(PurgeMark { last, who }));
+            self.write_queue_row(journal, step, id);
+        }
+    }
+
+    /// Removes the mark of a purge that has ended, since an undo may return a message to a place that it covers.
+    pub(crate) fn unmark_purge(
+        &mut self,
+        catalog: &Catalog,
+        journal: &mut Journal,
+        step: &mut Step<'_>,
+        id: ObjectId,
+    ) {
+        if let Some(q) = self.by_id.get_mut(&id)
+            && q.purge_mark.take().is_some()
+            && !self.retiring.contains(&id)
+        {
+            // Only the catalog has the definition of a dynamic queue whose name was taken meanwhile.
+            let row = q.row_with(catalog.dynamic(id).map(|it| &it.definition));
+            q.changed(journal.write(step, vec![Change::SetQueue { queue: id, row }]));
+        }
+    }
+
+    /// Whether a deleted dynamic queue is being purged.
+    pub(crate) fn is_purging_deleted(&self, id: ObjectId) -> bool {
+        self.purges.retires(id)
     }
 
     /// The next messages to remove, as many as this step may still take, and on whose behalf.

@@ -17,6 +17,7 @@ use super::held::Held;
 use super::keys::KeyIndex;
 use super::marks::Marks;
 use super::performance::Performance;
+use super::purge_mark::PurgeMark;
 use super::read_ahead::ReadAhead;
 use super::ready_index::RestingMessages;
 use super::suspects::Suspects;
@@ -55,6 +56,8 @@ pub(crate) struct QueueState {
     pub(super) closed: bool,
     /// The last message that a running purge covers; otherwise zero.
     pub(super) purged_up_to: Sequence,
+    /// Present while its row has it.
+    pub(super) purge_mark: Option<Box<PurgeMark>>,
     /// Messages that anybody may get, and those of them that are in groups.
     resting: RestingMessages,
     grouped: Option<Box<GroupedMessages>>,
@@ -129,6 +132,7 @@ impl QueueState {
             row_written: false,
             closed: false,
             purged_up_to: Sequence::ZERO,
+            purge_mark: None,
             resting: RestingMessages::default(),
             grouped: None,
             keys: None,

@@ -4,6 +4,7 @@ use ferrymq_types::{MessageRow, ObjectId, QueueName, QueueRow, Sequence, Timesta
 
 use super::Queues;
 use super::dead_groups::Known;
+use super::purge_mark::PurgeMark;
 use super::queue::QueueState;
 use crate::api::State;
 use crate::catalog::{Catalog, ID_BIT};
@@ -50,8 +51,10 @@ impl Queues {
         }
     }
 
-    pub(crate) fn recover_queue(&mut self, queue: ObjectId, row: &QueueRow) {
+    /// Takes the mark of a purge out of the row.
+    pub(crate) fn recover_queue(&mut self, queue: ObjectId, row: &mut QueueRow) {
         let state = self.queue_state(queue);
+        state.purge_mark = PurgeMark::take_from(row).map(Box::new);
         if state.definition.is_none() {
             state.name = row.name.clone();
         }
@@ -64,8 +67,15 @@ impl Queues {
         }
     }
 
-    /// Resumes the purges of deleted dynamic queues. `last` is the highest stored sequence number.
+    /// Resumes the marked purges, and those of deleted dynamic queues. `last` is the highest stored sequence number.
     pub(crate) fn resume_purges(&mut self, catalog: &Catalog, last: Sequence) {
+        let marked = self.by_id.values().filter_map(|q| {
+            let mark = q.purge_mark.as_ref()?;
+            Some((q.id, mark.last, mark.who.clone()))
+        });
+        for (id, last, who) in Vec::from_iter(marked) {
+            self.begin_purge(id, last, &who, None);
+        }
         for id in self.retiring() {
             self.begin_purge(id, last, &catalog.myself(), None);
         }

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ferrymq_objects::{Queue, TriggerType};
+use ferrymq_objects::{NonPersistentClass, Queue, TriggerType};
 use ferrymq_types::{
-    AttributeValue, MessageDescriptor, Position, Priority, ReasonCode, UnitOfWorkId,
+    AttributeValue, Change, MessageDescriptor, Position, Priority, ReasonCode, UnitOfWorkId,
 };
 
 use super::dynamic::{made, with_models};
@@ -238,6 +238,7 @@ fn a_crash_at_any_step_keeps_later_messages_and_undoes_no_answered_purge() {
         let (old, kept): (Vec<_>, Vec<_>) = texts.partition(|text| text == "old");
         assert_eq!(BTreeSet::from_iter(kept), new, "seed {seed}");
         assert_eq!(old.len() + w.rows.account.len(), stored, "seed {seed}");
+        assert!(old.is_empty() || old.len() == stored, "seed {seed}");
         if let Some((_, reply)) = answer {
             assert!(reply.is_ok() && old.is_empty(), "seed {seed}: {reply:?}");
             assert_eq!(w.rows.queues.contains_key(&id), queue == "A", "seed {seed}");
@@ -246,6 +247,78 @@ fn a_crash_at_any_step_keeps_later_messages_and_undoes_no_answered_purge() {
         let depth = w.engine.depth(&queue_name(queue)).unwrap_or(0);
         assert_eq!(depth, w.engine.message_count(), "seed {seed}");
     }
+}
+
+#[test]
+fn regression_a_begun_purge_resumes_after_every_write_set() {
+    for (queue, request) in [("A", clear("A")), ("A", delete("A")), ("D", clear("D"))] {
+        let (mut w, ..) = prepare(Removal::DeleteDynamic);
+        w.is_checked = false;
+        let old = 2 * PURGE_PAGE + 7;
+        fill(&mut w, old, || put(queue, "old"));
+        let (before, rows) = (w.rows.position.get(), w.rows.queues.clone());
+        let reopen = || Request::ReopenQueue {
+            queue: queue_name(queue),
+        };
+        w.ask(C1, request);
+        let is_dynamic = crate::defines_queue;
+        assert!(
+            w.rows
+                .queues
+                .values()
+                .map(is_dynamic)
+                .eq(rows.values().map(is_dynamic))
+        );
+        w.done(C1, reopen());
+        let mut puts = Vec::new();
+        while w.engine.is_purging() {
+            w.put(put(queue, "new"));
+            puts.push(w.rows.position.get());
+            w.pass(Duration::ZERO);
+        }
+        // Backwards, because a crash cuts the journal.
+        for position in (before + 1..=w.rows.position.get()).rev() {
+            w.crash_at(Position::new(position));
+            let has_begun = w.engine.is_purging() || !w.rows.account.is_empty();
+            if !has_begun {
+                // A deletion first closes its queue.
+                assert!(position == before + 1 && w.rows.queues.values().any(|it| it.closed));
+                continue;
+            }
+            w.done(C1, reopen());
+            w.put(put(queue, "new"));
+            let new = vec!["new"; 1 + puts.iter().filter(|at| **at <= position).count()];
+            assert_eq!(w.browse_texts(queue), new, "{position}");
+            w.pass(Duration::ZERO);
+            w.crash();
+            finish(&mut w);
+            assert_eq!(w.browse_texts(queue), new, "{position}");
+            assert_eq!(w.rows.messages.len(), new.len());
+            assert_eq!(
+                w.rows
+                    .account
+                    .values()
+                    .filter(|it| it.who == "operator")
+                    .count(),
+                old
+            );
+            assert_eq!(w.rows.queues, rows);
+            w.check();
+        }
+    }
+}
+
+#[test]
+fn a_purge_stores_no_mark_while_an_older_release_may_take_over() {
+    let mut w = World::new();
+    w.command_version = 12;
+    fill(&mut w, DEEP, || put("A", "old"));
+    assert!(w.answer(C1, clear("A")).1.is_ok());
+    assert!(w.rows.messages.is_empty() && !w.engine.is_purging());
+    let mut changes = w.journal.iter().flat_map(|it| &it.changes);
+    assert!(
+        !changes.any(|it| matches!(it, Change::SetQueue { row, .. } if row.definition.is_some()))
+    );
 }
 
 #[test]
@@ -341,4 +414,14 @@ fn only_later_messages_move_to_another_member_during_a_clear() {
     bench.w.put(put("U", "new"));
     redistribution::offer(&mut bench, "QM2", "U", Readiness::Waiting);
     assert_eq!(bench.waiting(), [1, 0, 0]);
+}
+
+#[test]
+fn a_stop_during_a_clear_saves_only_later_non_persistent_messages() {
+    let mut w = World::new();
+    w.alter_local("A", |q| q.non_persistent_class = NonPersistentClass::High);
+    fill(&mut w, DEEP, || put_np("A", "old"));
+    w.ask(C1, clear("A"));
+    w.put(put_np("A", "new"));
+    assert_eq!(w.engine.kept_over_restart().count(), 1);
 }

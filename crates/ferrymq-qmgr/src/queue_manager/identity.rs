@@ -63,7 +63,7 @@ impl Identity {
     /// Compares a recovered row. Queues come before their messages.
     pub(super) fn check(&mut self, row: &RecoveredRow) -> Result<(), StoreError> {
         match row {
-            RecoveredRow::Queue { queue, row } if row.definition.is_none() => {
+            RecoveredRow::Queue { queue, row } if !ferrymq_engine::defines_queue(row) => {
                 if let Some(other) = self.defined.get(queue).filter(|name| **name != row.name) {
                     return Err(self.mismatch(&format!(
                         "its queue {} has id {queue}, which the definitions assign to {other}",

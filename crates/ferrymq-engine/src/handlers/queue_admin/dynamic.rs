@@ -42,11 +42,11 @@ impl QueueAdminHandler<'_> {
         self.events.forget_initiation(&definition);
         self.queues.begin_retiring(id, keeps_failed);
         reader_handler!(self).end_reads_of(step, id);
+        self.queues.store_deletion(self.journal, step, id);
         self.purge(step, id, who, None);
         if self.queues.get(id).is_some_and(|q| !q.poison().is_empty()) {
             self.dead_letters.retry_poison_at(step.now);
         }
-        self.queues.store_deletion(self.journal, step, id);
         self.retire_if_empty(step, id)
     }
 
