@@ -5,7 +5,7 @@ use std::sync::Arc;
 use ferrymq_authority::records_decide;
 use ferrymq_objects::{Binding, DefaultInputUse, DefinitionType, ModelQueue, Queue, Target};
 use ferrymq_selector::Selector;
-use ferrymq_types::{ObjectId, Position, QueueName, ReasonCode};
+use ferrymq_types::{ObjectId, Position, QueueName, ReasonCode, Subscriber};
 
 use super::handler;
 use crate::api::{
@@ -176,6 +176,10 @@ impl OpenHandler<'_> {
         } else {
             NameFormat::Counter
         };
+        if Subscriber::is_queue_name(asked) {
+            let text = "names that begin with SYSTEM.MANAGED. are reserved for subscriptions; choose another";
+            return Err(Failure::of(ReasonCode::DYNAMIC_Q_NAME_ERROR, &asked).explained(text));
+        }
         if let Ok(name) = QueueName::new(asked.trim_end_matches(' '))
             && self.catalog.is_reserved(&name, user, is_jms)
         {

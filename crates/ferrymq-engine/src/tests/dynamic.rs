@@ -129,6 +129,8 @@ fn a_dynamic_queue_is_called_as_asked() {
     let bad = Err(ReasonCode::DYNAMIC_Q_NAME_ERROR);
     let taken = Err(ReasonCode::OBJECT_ALREADY_EXISTS);
     check("", Ok("AMQ."));
+    check("SYSTEM.MANAGED.*", bad);
+    check("SYSTEM.MANAGED.DURABLE.MINE", bad);
     check("AMQ.*", Ok("AMQ."));
     check("*", Ok(""));
     check("REPLIES", Ok("REPLIES"));
