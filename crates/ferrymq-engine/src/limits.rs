@@ -73,7 +73,7 @@ pub(crate) const SELECTION_BEHIND_MAX: usize = 1_000;
 /// Walks whose rows are being read at once. Further ones wait for their turn.
 pub(crate) const SELECTION_READS_MAX: usize = 32;
 
-/// Messages that all walks together pass in one step before the others pause.
+/// Messages that all walks together pass in one step before the others pause. Also the offers to waiting requests before a sweep takes over.
 pub(crate) const SELECTIONS_STEP_MAX: usize = 2_000;
 
 /// Notes of single messages to walks in one step, beyond [`SELECTION_FEW_WALKS`] for each message. The other messages are noted as spans.

@@ -45,26 +45,6 @@ pub(crate) enum Condition {
     },
 }
 
-impl Condition {
-    /// Adds the comparisons `name = literal` that must be TRUE if this is.
-    pub(crate) fn collect_equalities<'a>(&'a self, found: &mut Vec<(&'a str, &'a Value<'static>)>) {
-        if let Self::And(all) = self {
-            for inner in all {
-                inner.collect_equalities(found);
-            }
-        } else if let Self::Compare {
-            left,
-            operator: Comparison::Equal,
-            right,
-        } = self
-            && let (Operand::Property(name), Operand::Literal(value))
-            | (Operand::Literal(value), Operand::Property(name)) = (left, right)
-        {
-            found.push((name.as_str(), value));
-        }
-    }
-}
-
 /// What has a value.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Operand {

@@ -14,6 +14,7 @@
 )]
 
 mod condition;
+mod equalities;
 mod error;
 mod evaluate;
 mod ids;
@@ -77,13 +78,14 @@ impl Selector {
         ids::requires_id(&self.condition)
     }
 
-    /// Its conditions `name = literal`, alone or under `AND`, sorted by name. Fields that change while a message is queued are left out.
+    /// Up to 64 lists of conditions `name = literal`, each sorted by name. A matching message meets all conditions of one list.
+    /// Empty if `=`, `IN`, `AND` and `OR` give no such lists. Fields that change while a message is queued are left out.
     #[must_use]
-    pub fn equalities(&self) -> Vec<(&str, &Value<'static>)> {
-        let mut found = Vec::new();
-        self.condition.collect_equalities(&mut found);
-        found.retain(|(name, _)| !message::CHANGING_FIELDS.contains(name));
-        found.sort_by_key(|(name, _)| *name);
+    pub fn equalities(&self) -> Vec<Vec<(&str, Value<'_>)>> {
+        let mut found = equalities::alternatives(&self.condition).unwrap_or_default();
+        for list in &mut found {
+            list.sort_by_key(|(name, _)| *name);
+        }
         found
     }
 

@@ -33,7 +33,6 @@ impl Engine {
             self.serve_browses_again(step);
             let Some(woken) = self.queues.next_woken() else {
                 if !self.queues.has_queue_facts() {
-                    self.requests.note_spans();
                     self.requests.start_reads(step);
                     return;
                 }
@@ -89,9 +88,11 @@ impl Engine {
 
     /// Offers a message that became available to the waiting gets, in order of arrival.
     fn serve_gets(&mut self, step: &mut Step<'_>, woken: Woken) {
-        let mut last = None;
-        while let Some((arrival, id)) = self.queues.next_waiter(&self.bodies, woken, last) {
-            last = Some(arrival);
+        let (mut last, mut offers) = (None, 0_usize);
+        while let Some((arrival, id)) = self.queues.next_waiter(&self.bodies, woken, last)
+            && self.requests.may_offer(woken, offers)
+        {
+            (last, offers) = (Some(arrival), offers.saturating_add(1));
             if let Some(Pending::Get(mut p)) = self.requests.resume(&mut self.queues, id) {
                 p.note(woken.key);
                 self.run_get(step, id, p);
@@ -122,9 +123,11 @@ impl Engine {
         if !self.queues.offer_to_browsers(woken.queue) {
             return;
         }
-        let mut last = None;
-        while let Some((arrival, id)) = self.queues.next_browser(&self.bodies, woken, last) {
-            last = Some(arrival);
+        let (mut last, mut offers) = (None, 0_usize);
+        while let Some((arrival, id)) = self.queues.next_browser(&self.bodies, woken, last)
+            && self.requests.may_offer(woken, offers)
+        {
+            (last, offers) = (Some(arrival), offers.saturating_add(1));
             if let Some(Pending::Browse(mut p)) = self.requests.resume(&mut self.queues, id) {
                 p.note(woken.key);
                 self.run_browse(step, id, p);

@@ -39,41 +39,63 @@ impl Shape {
     }
 }
 
-/// The values that a selector requires: an id, or else those of all its equality conditions.
-#[derive(Debug, Clone)]
-pub(crate) struct Equality {
+/// The values that one alternative of a selector requires: an id, or else those of all its equality conditions.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Alternative {
     shape: Shape,
     /// The selector is listed under both.
     hashes: [u32; 2],
 }
 
-impl Equality {
-    pub(crate) fn of(selector: &Selector) -> Option<Self> {
-        let all = selector.equalities();
+impl Alternative {
+    fn of(all: &[(&str, Value<'_>)]) -> Self {
         // In reverse, because a message id is rarer than a correlation id.
-        for &(name, value) in all.iter().rev() {
-            let (id, text) = match (name, value) {
+        for (name, value) in all.iter().rev() {
+            let (id, text) = match (*name, value) {
                 ("JMSMessageID", Value::String(text)) => (JmsId::Message, text),
                 ("JMSCorrelationID", Value::String(text)) => (JmsId::Correlation, text),
                 _ => continue,
             };
-            return Some(Self {
+            return Self {
                 shape: Shape::Id(id),
                 hashes: literal_id_keys(text).map(|key| hash_id(&key)),
-            });
+            };
         }
-        (!all.is_empty()).then(|| Self {
+        Self {
             shape: Shape::Fields(all.iter().map(|it| it.0.to_owned()).collect()),
-            hashes: [ALL, all.iter().fold(1, |hash, it| hash_value(hash, it.1))],
-        })
+            hashes: [ALL, all.iter().fold(1, |hash, it| hash_value(hash, &it.1))],
+        }
     }
 
-    /// The value for [`super::Wanted::selected`].
-    pub(crate) const fn id(&self) -> Option<(JmsId, [u32; 2])> {
+    const fn id(&self) -> Option<(JmsId, [u32; 2])> {
         match self.shape {
             Shape::Id(id) => Some((id, self.hashes)),
             Shape::Fields(_) => None,
         }
+    }
+}
+
+/// The alternatives of a selector, of which a matching message meets at least one. Those with ids come first.
+#[derive(Debug, Clone)]
+pub(crate) struct Equality(Arc<[Alternative]>);
+
+impl Equality {
+    pub(crate) fn of(selector: &Selector) -> Option<Self> {
+        let mut all = Vec::from_iter(selector.equalities().iter().map(|it| Alternative::of(it)));
+        all.sort();
+        all.dedup();
+        (!all.is_empty()).then(|| Self(all.into()))
+    }
+
+    /// The values for [`super::Wanted::selected`], if each alternative has one.
+    pub(crate) fn ids(&self) -> Option<impl Iterator<Item = (JmsId, [u32; 2])>> {
+        self.0.last()?.id()?;
+        Some(self.0.iter().filter_map(Alternative::id))
+    }
+
+    /// The only one of [`Self::ids`].
+    pub(crate) fn id(&self) -> Option<(JmsId, [u32; 2])> {
+        self.ids()?.next().filter(|_| self.0.len() == 1)
     }
 }
 
@@ -119,13 +141,15 @@ impl<T: Ord + Copy> SelectorIndex<T> {
     }
 
     pub(crate) fn insert(&mut self, equality: Option<&Equality>, owner: T) {
-        let has_room = self.by_shape.len() < SELECTOR_SHAPES_MAX;
-        match equality.filter(|it| has_room || self.by_shape.contains_key(&it.shape)) {
-            Some(Equality { shape, hashes }) => {
+        let Some(Equality(alternatives)) = equality else {
+            self.others.insert((ALL, owner));
+            return;
+        };
+        for Alternative { shape, hashes } in alternatives.iter() {
+            if self.by_shape.len() < SELECTOR_SHAPES_MAX || self.by_shape.contains_key(shape) {
                 let listed = self.by_shape.entry(shape.clone()).or_default();
                 listed.extend(hashes.map(|hash| (hash, owner)));
-            }
-            None => {
+            } else {
                 self.others.insert((ALL, owner));
             }
         }
@@ -133,9 +157,10 @@ impl<T: Ord + Copy> SelectorIndex<T> {
 
     pub(crate) fn remove(&mut self, equality: Option<&Equality>, owner: T) {
         self.others.remove(&(ALL, owner));
-        if let Some(Equality { shape, hashes }) = equality
-            && let Some(listed) = self.by_shape.get_mut(shape)
-        {
+        for Alternative { shape, hashes } in equality.iter().flat_map(|it| it.0.iter()) {
+            let Some(listed) = self.by_shape.get_mut(shape) else {
+                continue;
+            };
             for hash in hashes {
                 listed.remove(&(*hash, owner));
             }
@@ -145,7 +170,7 @@ impl<T: Ord + Copy> SelectorIndex<T> {
         }
     }
 
-    /// Ascending lists of the owners, from `first` on, whose selectors may match a message. An owner may be in two of them.
+    /// Ascending lists of the owners, from `first` on, whose selectors may match a message. An owner may be in several of them.
     pub(crate) fn candidates<'a>(
         &'a self,
         entry: &'a Entry,
@@ -162,10 +187,5 @@ impl<T: Ord + Copy> SelectorIndex<T> {
                 let from_first = listed.range((hash, first)..);
                 from_first.map_while(move |it| (it.0 == hash).then_some(it.1))
             })
-    }
-
-    pub(crate) fn owners(&self) -> BTreeSet<T> {
-        let all = self.by_shape.values().chain([&self.others]);
-        all.flatten().map(|(_, owner)| *owner).collect()
     }
 }

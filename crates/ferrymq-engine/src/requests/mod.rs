@@ -9,16 +9,17 @@ mod browse_reads;
 mod fetches;
 mod pending;
 mod selection;
+mod sweeps;
 mod walk;
 
 use ferrymq_types::{ObjectId, Sequence, Timestamp};
 
 use crate::api::{ConnectionId, FetchId, HandleId, RequestId};
-use crate::entry::Key;
 use crate::queues::{Cause, Queues, SelectorIndex};
 use crate::work::{BTreeMap, BTreeSet};
 use fetches::Fetching;
 use selection::{Parked, Walker};
+use sweeps::Sweeps;
 
 pub(crate) use fetches::{FetchedFor, LeavingRead, RowsFor};
 pub(crate) use pending::{
@@ -45,8 +46,9 @@ pub(crate) struct Requests {
     /// Messages that walks have passed in this step, and notes that they were given.
     walked: usize,
     noted: usize,
-    /// The first and last message, by queue and rank, that `walks` have no note of yet. Empty between steps.
-    spans: BTreeMap<(ObjectId, u8), (Key, Key)>,
+    /// Offers of a message to a waiting request in this step, beyond a few for each message.
+    offered: usize,
+    sweeps: Sweeps,
     /// Walks of consumers that have been given messages and have not asked again.
     parked: BTreeMap<(ObjectId, ConnectionId, HandleId), Parked>,
     row_reads: BTreeMap<FetchId, RowsFor>,
@@ -143,6 +145,7 @@ impl Requests {
 
     /// Takes a request up again; it is filed nowhere after this.
     pub(crate) fn resume(&mut self, queues: &mut Queues, id: RequestId) -> Option<Pending> {
+        self.inform(id);
         let mut pending = self.pending.remove(&id)?;
         self.wake_walk(id, &mut pending);
         self.pending_by_connection

@@ -12,6 +12,7 @@ use ferrymq_types::{MessageRow, ObjectId, Sequence, Timestamp};
 use super::Requests;
 use super::fetches::RowsFor;
 use super::pending::{Pending, PendingGet};
+use super::sweeps::Readers;
 use super::walk::Walk;
 use crate::api::{ConnectionId, Effect, Get, HandleId, RequestId, Source, Step};
 use crate::bodies::Bodies;
@@ -39,6 +40,7 @@ impl Requests {
     pub(crate) const fn begin_step(&mut self) {
         self.walked = 0;
         self.noted = 0;
+        self.offered = 0;
     }
 
     /// The walk of a get: where the one before of its consumer was, or at the first message.
@@ -78,9 +80,18 @@ impl Requests {
         connection: ConnectionId,
         handle: HandleId,
     ) -> Option<Parked> {
+        self.inform_parked((queue, connection, handle));
         let parked = self.parked.remove(&(queue, connection, handle))?;
         self.untrack(queue, Walker::Parked(connection, handle), &parked.walk);
         Some(parked)
+    }
+
+    pub(super) fn inform_parked(&mut self, place: (ObjectId, ConnectionId, HandleId)) {
+        if self.sweeps.has(place.0)
+            && let Some(Parked { walk, wanted }) = self.parked.get_mut(&place)
+        {
+            self.sweeps.inform(place.0, Readers::Resting, walk, wanted);
+        }
     }
 
     fn track(&mut self, queue: ObjectId, walker: Walker, walk: &Walk) {
@@ -126,7 +137,8 @@ impl Requests {
             match rows {
                 // A requester's reply does not wait behind scans.
                 Some(sequences)
-                    if sequences.len() == 1 && walk.equality().and_then(Equality::id).is_some() =>
+                    if sequences.len() == 1
+                        && walk.equality().and_then(Equality::ids).is_some() =>
                 {
                     let fetch = self.read_rows(step, RowsFor::Walk(id), queue, sequences.clone());
                     walk.await_rows(fetch, sequences);
@@ -160,6 +172,7 @@ impl Requests {
 
     /// A request is taken up again: its walk rests no more.
     pub(super) fn wake_walk(&mut self, id: RequestId, pending: &mut Pending) {
+        self.round.remove(&id);
         let queue = pending.queue();
         let Some(walk) = pending.walk() else {
             return;
@@ -169,11 +182,10 @@ impl Requests {
             self.queued_reads.remove(&fetch);
         }
         self.paused.remove(&id);
-        self.round.remove(&id);
         self.untrack(queue, Walker::Request(id), walk);
     }
 
-    /// A message became available: walks that have passed its place come back to it. [`Self::note_spans`] must follow.
+    /// A message became available: walks that have passed its place come back to it.
     pub(crate) fn note_walks(&mut self, bodies: &Bodies, queues: &Queues, woken: Woken) {
         let Woken { queue, key, .. } = woken;
         let Some(walks) = self.walks.get(&queue) else {
@@ -182,32 +194,28 @@ impl Requests {
         let Some(entry) = queues.get(queue).and_then(|q| q.available(key)) else {
             return;
         };
-        if self.noted >= SELECTION_NOTES_MAX {
-            let span = self.spans.entry((queue, key.rank)).or_insert((key, key));
-            *span = (span.0.min(key), span.1.max(key));
-            return;
+        let room = SELECTION_NOTES_MAX.saturating_sub(self.noted);
+        if room == 0 && self.sweeps.has(queue) {
+            return self.sweeps.add(Readers::Resting, woken);
         }
         let message = bodies.get(key.sequence).map(|message| &**message);
         let first = Walker::Request(RequestId(0));
-        let walkers: Vec<Walker> = walks.candidates(&entry, message, first).flatten().collect();
+        let (walkers, has_more) = {
+            let mut all = walks.candidates(&entry, message, first).flatten();
+            let some = all.by_ref().take(room.saturating_add(SELECTION_FEW_WALKS));
+            (Vec::from_iter(some), all.next().is_some())
+        };
         let beyond_few = walkers.len().saturating_sub(SELECTION_FEW_WALKS);
         self.noted = self.noted.saturating_add(beyond_few);
+        if has_more {
+            return self.sweeps.add(Readers::Resting, woken);
+        }
         for walker in walkers {
-            self.note(queue, walker, (key, key));
+            self.note(queue, walker, key);
         }
     }
 
-    /// Notes the messages that were too many to note one by one.
-    pub(crate) fn note_spans(&mut self) {
-        while let Some(((queue, _), span)) = self.spans.pop_first() {
-            let walkers = self.walks.get(&queue).map(|walks| walks.owners());
-            for walker in walkers.unwrap_or_default() {
-                self.note(queue, walker, span);
-            }
-        }
-    }
-
-    fn note(&mut self, queue: ObjectId, walker: Walker, (first, last): (Key, Key)) {
+    fn note(&mut self, queue: ObjectId, walker: Walker, key: Key) {
         let found = match walker {
             Walker::Request(id) => self.pending.get_mut(&id).and_then(Pending::search),
             Walker::Parked(connection, handle) => {
@@ -216,13 +224,14 @@ impl Requests {
             }
         };
         if let Some((walk, wanted)) = found {
-            walk.note(first, last, wanted);
+            walk.note(key, key, wanted);
         }
     }
 
     /// The order of a queue changed: its walks begin anew.
     pub(crate) fn restart_walks(&mut self, queue: ObjectId) {
         for id in self.of_queue(queue) {
+            self.inform(id);
             if let Some(Pending::Get(p)) = self.pending.get_mut(&id)
                 && let Some(walk) = &mut p.walk
                 && !(p.waiting.is_some() && walk.is_at_end())
@@ -256,6 +265,8 @@ impl Requests {
         id: RequestId,
         rows: Vec<(Sequence, Box<MessageRow>)>,
     ) -> Option<Pending> {
+        // First, because a note discards the verdicts in its span.
+        self.inform(id);
         let pending = self.pending.get_mut(&id)?;
         if let Some(q) = queues.get(pending.queue()) {
             pending.walk()?.judge_rows(q, rows, now);
@@ -292,13 +303,14 @@ impl Requests {
     }
 
     pub(crate) fn has_paused(&self) -> bool {
-        !self.paused.is_empty() || !self.round.is_empty()
+        !self.paused.is_empty() || !self.round.is_empty() || !self.sweeps.is_empty()
     }
 
     /// Begins the next round of paused requests, if the last one is over.
     pub(crate) fn begin_round(&mut self) {
         if self.round.is_empty() {
             std::mem::swap(&mut self.round, &mut self.paused);
+            self.sweep_page();
         }
     }
 

@@ -5,7 +5,7 @@
 //! is noted and judged before the walk goes on, so that a get has the first message that matches. A get that waits has walked
 //! to the end: from then on it judges arrivals alone. A consumer asks again and again through its handle: its walk goes on.
 //!
-//! A selector that requires an id walks only the messages that the queue's index has for that id.
+//! A selector that requires one of some ids walks only the messages that the queue's index has for them.
 //!
 //! Source: IBM MQ, "Selection behavior".
 
@@ -41,6 +41,8 @@ pub(crate) struct Walk {
     behind: BTreeMap<Key, Key>,
     /// [`Queues::woken_count`] at its last [`Self::catch_up`].
     woken_seen: usize,
+    /// The number of the last [span of a sweep](super::sweeps) that it knows.
+    spans_seen: u64,
     /// Judgements on rows that are not in memory.
     verdicts: BTreeMap<Sequence, bool>,
     /// Rows that are being read.
@@ -72,6 +74,7 @@ impl Walk {
             after: from,
             behind: BTreeMap::new(),
             woken_seen: 0,
+            spans_seen: 0,
             verdicts: BTreeMap::new(),
             reading: None,
             examined: 0,
@@ -90,6 +93,11 @@ impl Walk {
     /// Whether it has passed every message.
     pub(super) fn is_at_end(&self) -> bool {
         self.after == Some(Key::LAST) && self.behind.is_empty()
+    }
+
+    /// Returns the number of the last span that it knew before.
+    pub(super) const fn see_spans(&mut self, last: u64) -> u64 {
+        std::mem::replace(&mut self.spans_seen, last)
     }
 
     pub(super) fn await_rows(&mut self, fetch: FetchId, sequences: Vec<Sequence>) {
@@ -279,6 +287,18 @@ impl Requests {
             selected: walk.equality().and_then(Equality::id),
             ..*wanted
         };
+        let equality = walk.equality.clone();
+        let find = |after| match equality.as_ref().and_then(Equality::ids) {
+            Some(ids) => {
+                let each = ids.map(|id| Wanted {
+                    selected: Some(id),
+                    ..*wanted
+                });
+                each.filter_map(|it| q.find(&it, after, rejected)).min()
+            }
+            None => q.find(wanted, after, rejected),
+        };
+        walk.see_spans(self.sweeps.last_span());
         if q.is_keyed() && matches!(wanted.reach, Reach::Get(_)) {
             if !may_walk {
                 return Walked::Pause;
@@ -293,13 +313,13 @@ impl Requests {
         for _ in 0..messages_max {
             let noted = walk.behind.keys().next().copied();
             let noted = noted.filter(|key| barrier.is_none_or(|barrier| *key < barrier));
-            let Some(key) = noted.or_else(|| q.find(wanted, walk.after, rejected)) else {
+            let Some(key) = noted.or_else(|| find(walk.after)) else {
                 if barrier.is_none() {
                     walk.after = Some(Key::LAST);
                 }
                 return Walked::End;
             };
-            let next = || q.find(wanted, Some(key), rejected).or(barrier);
+            let next = || find(Some(key)).or(barrier);
             let entry = q.available(key).filter(|entry| {
                 wanted.may_be(entry)
                     && q.is_in_order(wanted, entry)
@@ -320,7 +340,7 @@ impl Requests {
                     Some(message) => walk.judge(&message.descriptor, message.front(), &entry, now),
                     None if !may_walk => break,
                     None => {
-                        let rows = rows_to_read(bodies, q, wanted, rejected, walk);
+                        let rows = rows_to_read(bodies, q, find, walk);
                         self.walked = self.walked.saturating_add(rows.len());
                         return Walked::Rows(rows);
                     }
@@ -340,15 +360,14 @@ impl Requests {
 fn rows_to_read(
     bodies: &Bodies,
     q: &QueueState,
-    wanted: &Wanted,
-    rejected: &BTreeSet<Sequence>,
+    find: impl Fn(Option<Key>) -> Option<Key>,
     walk: &Walk,
 ) -> Vec<Sequence> {
-    let next = |key: &Key| q.find(wanted, Some(*key), rejected);
+    let next = |key: &Key| find(Some(*key));
     let behind = walk.behind.iter().flat_map(|(first, last)| {
         successors(Some(*first), next).take_while(move |key| key <= last)
     });
-    let ahead = successors(q.find(wanted, walk.after, rejected), next);
+    let ahead = successors(find(walk.after), next);
     let (mut rows, mut previous) = (Vec::new(), None);
     for key in behind.chain(ahead).take(SELECTION_STEP_MAX) {
         // Spans may overlap.

@@ -56,6 +56,7 @@ fn consumers(w: &mut World, operator: &str, count: usize) -> Vec<(HandleId, Requ
 fn a_selector_by_id_costs_the_same_at_any_depth() {
     for text in [
         "JMSCorrelationID = 'ID:r0'",
+        "JMSCorrelationID IN ('ID:r0', 'other') OR JMSMessageID = 'ID:x'",
         "x IS NULL AND 'ID:r0' = JMSMessageID",
     ] {
         for restarts in [false, true] {
@@ -229,4 +230,106 @@ fn a_waiting_selector_keeps_its_turn_in_a_full_step() {
     wait(None);
     w.put(coloured("red"));
     assert!(w.got(first).is_some());
+}
+
+#[test]
+fn a_put_costs_the_same_beside_any_number_of_lists_of_equalities() {
+    for text in [
+        "colour IN ('a#', 'c#')",
+        "colour = 'a#' OR colour = 'c#'",
+        "(shade = # OR colour IN ('a#', 'c#')) AND x IS NULL",
+    ] {
+        assert_flat(|count| {
+            let mut w = unchecked(true);
+            let all = Vec::from_iter((0..count).rev().map(|n| {
+                let handle = open(&mut w, &text.replace('#', &n.to_string()));
+                consume(&mut w, handle)
+            }));
+            let (_, work) = count_work(|| w.put(coloured("c0")));
+            assert!(w.replies.contains_key(&all[count - 1]));
+            work
+        });
+    }
+}
+
+#[test]
+fn no_step_grows_with_the_number_of_other_selectors() {
+    let largest_step = |count: usize, messages: usize| {
+        let mut w = unchecked(true);
+        let wait = |w: &mut World, selector| {
+            let wait_until = w.until(Duration::from_secs(9));
+            w.ask(
+                C1,
+                Request::Get(Get {
+                    selector,
+                    wait_until,
+                    ..get("A")
+                }),
+            )
+        };
+        let numbered = |colour: &str, n: usize| Put {
+            body: n.to_string().into(),
+            ..coloured(colour)
+        };
+        // These two are between requests. The first asks again before the sweep reaches it.
+        let parked = consumers(&mut w, "LIKE", 2);
+        w.put(coloured("c0"));
+        w.put(coloured("c1"));
+        let none = selector("colour IS NULL");
+        for _ in 0..count {
+            wait(&mut w, none.clone());
+        }
+        let last = [(); 2].map(|()| wait(&mut w, selector("colour LIKE 'red'")));
+        w.begin(C1, unit(1));
+        for (n, colour) in ["red", "c0", "c1"]
+            .into_iter()
+            .cycle()
+            .take(messages)
+            .enumerate()
+        {
+            w.put(Put {
+                syncpoint: Some(unit(1)),
+                ..numbered(colour, n)
+            });
+        }
+        let mut largest = count_work(|| w.commit(C1, unit(1))).1;
+        let early = consume(&mut w, parked[0].0);
+        largest = largest.max(count_work(|| w.pass(Duration::ZERO)).1);
+        largest = largest.max(count_work(|| w.put(numbered("red", 3))).1);
+        while w.engine.has_paused_walks() {
+            largest = largest.max(count_work(|| w.pass(Duration::ZERO)).1);
+        }
+        for (id, body) in last.into_iter().zip(["0", "3"]) {
+            assert_eq!(w.got(id).unwrap().1.message.body, body);
+        }
+        for (id, body) in [(early, "1"), (consume(&mut w, parked[1].0), "2")] {
+            assert!(
+                matches!(&w.replies[&id].1, Ok(Reply::GotMany(got)) if got[0].message.body == body)
+            );
+        }
+        largest
+    };
+    let (few, many) = (largest_step(2_500, 3), largest_step(10_000, 6));
+    assert!(2 * many <= 3 * few, "{few} entries became {many}");
+}
+
+#[test]
+fn a_sweep_reaches_consumers_between_two_requests() {
+    let mut w = unchecked(true);
+    let all = consumers(&mut w, "LIKE", 100);
+    for n in 0..100 {
+        w.put(coloured(&format!("c{n}")));
+    }
+    let mut colours = (0..200).rev();
+    super::purge::fill(&mut w, 200, || {
+        coloured(&format!("c{}", colours.next().unwrap()))
+    });
+    assert!(w.engine.has_paused_walks());
+    for half in all.chunks(50) {
+        for (handle, _) in half {
+            let request = consume(&mut w, *handle);
+            assert!(w.replies[&request].1.is_ok());
+        }
+        settle(&mut w);
+    }
 }

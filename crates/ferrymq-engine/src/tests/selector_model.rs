@@ -40,7 +40,7 @@ const IDS: [&str; 16] = [
     "ID:AMQP_BINARY:00112233445566778899AABBCCDDEEFF0011223344556677",
 ];
 
-const CONDITIONS: [&str; 10] = [
+const CONDITIONS: [&str; 13] = [
     "n = 0",
     "n = 1",
     "1.0 = n",
@@ -49,6 +49,9 @@ const CONDITIONS: [&str; 10] = [
     "n <> 1",
     "(n = 0 OR n = 1)",
     "JMSXGroupID = 'a'",
+    "JMSXGroupID IN ('b', 'c')",
+    "JMSXGroupID NOT IN ('b')",
+    "JMSCorrelationID IN ('ab', 'ID:aB', 'ID:xyz')",
     "JMSPriority = 1",
     "JMSXDeliveryCount = 2",
 ];
@@ -65,6 +68,8 @@ fn any_selector(chance: &mut Chance) -> String {
         chance,
         &[
             format!("{a} AND {id}"),
+            format!("{a} OR {id}"),
+            format!("{a} OR {b}"),
             id,
             format!("{a} AND {b}"),
             a.to_owned(),
