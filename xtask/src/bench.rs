@@ -7,6 +7,7 @@ mod cluster_backup;
 mod comparison;
 mod conditions;
 mod footprint;
+mod growth;
 mod journal;
 mod limits;
 mod link;
@@ -27,7 +28,7 @@ use serde_json::{Value, json};
 
 use crate::compare;
 use crate::run::{Outcome, Workspace, stdout};
-use Part::{Compared, Example, Own};
+use Part::{Compared, Example, Growth, Own};
 use comparison::Comparison;
 use server::{Sample, Server};
 
@@ -54,6 +55,8 @@ enum Part {
     Compared(Comparison),
     /// The example of this name in `ferrymq-engine`, which prints a table.
     Example,
+    /// As `Own`, and needs the Python client.
+    Growth,
 }
 
 /// The parts of the benchmark, by their names in `--only` and `bench.json`.
@@ -65,6 +68,7 @@ const PARTS: &[(&str, Part)] = &[
     ("workloads", Compared(Comparison::Workloads)),
     ("deep", Compared(Comparison::Deep)),
     ("growth", Example),
+    ("growth-nodes", Growth),
     ("order", Own(order::measure)),
     ("tls", Own(tls::measure)),
     ("channel", Compared(Comparison::Channel)),
@@ -98,8 +102,13 @@ pub(crate) fn parts(list: &str) -> Result<Vec<String>, String> {
 }
 
 fn selected(only: &[String]) -> impl Iterator<Item = &'static (&'static str, Part)> {
-    let is_selected = move |name| only.is_empty() || only.iter().any(|part| part == name);
-    PARTS.iter().filter(move |(name, _)| is_selected(*name))
+    // `growth` includes `growth-nodes`.
+    let is_selected = move |name: &str| {
+        let is_named =
+            |part: &String| part == name || Some(part.as_str()) == name.strip_suffix("-nodes");
+        only.is_empty() || only.iter().any(is_named)
+    };
+    PARTS.iter().filter(move |(name, _)| is_selected(name))
 }
 
 /// Whether one of the parts needs the comparison's load generator.
@@ -136,8 +145,7 @@ pub(crate) fn run(
         return Err(format!("--baseline needs one of these parts in --only: {parts}").into());
     }
     let mut packages = Vec::from_iter(compares(&plan.parts).then_some(compare::PROGRAM));
-    let needs_node = selected(&plan.parts).any(|(_, part)| !matches!(part, Example));
-    packages.extend((needs_node && binary.is_none()).then_some("ferrymq"));
+    packages.extend(binary.is_none().then_some("ferrymq"));
     let (release, target) = (compare::build(workspace, &packages)?, &workspace.target);
     let binary = binary.map_or_else(|| release.join("ferrymq"), Path::to_owned);
 
@@ -147,6 +155,7 @@ pub(crate) fn run(
         fs::create_dir_all(&directory).map_err(|e| format!("{}: {e}", directory.display()))?;
         let result = match part {
             Example => example(workspace, name),
+            Growth => growth::measure(workspace, &binary, &directory, plan),
             Own(measure) => measure(&binary, &directory, plan),
             Compared(comparison) => comparison.measure(&release, &binary, target, plan),
         };

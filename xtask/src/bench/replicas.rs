@@ -77,13 +77,7 @@ impl Replicas {
     }
 
     pub(super) fn producer(&self, queue: &str) -> Result<Producer, String> {
-        let mut put = self.command(&format!("put {queue} --lines --persistent"));
-        let (_process, bodies, ids) = Process::piped(&mut put)?;
-        Ok(Producer {
-            _process,
-            bodies,
-            ids,
-        })
+        Producer::start(self.command(&format!("put {queue}")))
     }
 }
 
@@ -95,6 +89,16 @@ pub(super) struct Producer {
 }
 
 impl Producer {
+    /// `put` is a `ferrymq put` or `ferrymq pub` without a body.
+    pub(super) fn start(mut put: Command) -> Result<Self, String> {
+        let (_process, bodies, ids) = Process::piped(put.args(["--lines", "--persistent"]))?;
+        Ok(Self {
+            _process,
+            bodies,
+            ids,
+        })
+    }
+
     /// Puts 1 KiB and waits for the acknowledgement.
     pub(super) fn put(&mut self) -> Result<(), String> {
         let sent = writeln!(self.bodies, "{}", "x".repeat(1024));
