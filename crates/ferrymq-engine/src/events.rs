@@ -9,14 +9,14 @@ use ferrymq_types::{ObjectId, QueueName};
 
 use crate::catalog::{Catalog, initiated_by};
 use crate::queues::{Cause, Queues};
-use crate::work::{BTreeMap, counted};
+use crate::work::{BTreeMap, BTreeSet, counted};
 
 #[derive(Debug, Default)]
 pub(crate) struct Events {
     /// Events that their queue did not take since it last took one.
     events_dropped: BTreeMap<&'static str, u64>,
     /// Queues with a trigger, by their initiation queue.
-    initiated: BTreeMap<QueueName, Vec<ObjectId>>,
+    initiated: BTreeMap<QueueName, BTreeSet<ObjectId>>,
 }
 
 impl Events {
@@ -35,7 +35,7 @@ impl Events {
     pub(crate) fn note_initiation(&mut self, queue: &LocalQueue) {
         if let Some(initiation) = initiated_by(queue) {
             let queues = self.initiated.entry(initiation.clone()).or_default();
-            queues.push(queue.base.id);
+            queues.insert(queue.base.id);
         }
     }
 
@@ -61,19 +61,22 @@ impl Events {
         if let Some(initiation) = &definition.initiation_queue
             && let Some(queues) = self.initiated.get_mut(initiation)
         {
-            queues.retain(|queue| *queue != definition.base.id);
+            queues.remove(&definition.base.id);
+            if queues.is_empty() {
+                self.initiated.remove(initiation);
+            }
         }
     }
 }
 
 /// The queues of each initiation queue, without those whose triggers start channels.
-fn initiated(qmgr: &QueueManager) -> BTreeMap<QueueName, Vec<ObjectId>> {
-    let mut all: BTreeMap<QueueName, Vec<ObjectId>> = BTreeMap::new();
+fn initiated(qmgr: &QueueManager) -> BTreeMap<QueueName, BTreeSet<ObjectId>> {
+    let mut all: BTreeMap<QueueName, BTreeSet<ObjectId>> = BTreeMap::new();
     for queue in counted(qmgr.queues.values()) {
         if let Queue::Local(q) = queue
             && let Some(initiation) = initiated_by(q)
         {
-            all.entry(initiation.clone()).or_default().push(q.base.id);
+            all.entry(initiation.clone()).or_default().insert(q.base.id);
         }
     }
     all

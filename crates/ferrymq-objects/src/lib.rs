@@ -92,7 +92,7 @@ pub use queue_manager::system_objects::{
     PERFORMANCE_EVENT_QUEUE, QUEUE_MANAGER_EVENT_QUEUE, RETAINED_QUEUE, STATISTICS_QUEUE,
     SYSTEM_DEAD_LETTER_QUEUE,
 };
-pub use queue_manager::{ObjectMap, QueueManager, QueueManagerAttributes};
+pub use queue_manager::{ObjectMap, QueueManager, QueueManagerAttributes, changed_keys};
 pub use redelivery::pattern::{PatternError, RedeliveryPattern};
 pub use redelivery::{
     BUILT_IN, DELAY_MAX, DeadLetterMode, DeliveryOrder, EffectiveField, ExpiryAction,

@@ -10,8 +10,7 @@
 use std::sync::Arc;
 
 use ferrymq_objects::{
-    AttributeForm, Attributes, Command, LocalQueue, ModelQueue, ObjectKind, Queue, QueueManager,
-    Usage,
+    AttributeForm, Attributes, Command, LocalQueue, ModelQueue, ObjectKind, Queue, Usage,
 };
 use ferrymq_types::{ChannelName, ObjectId, QueueName, ReasonCode, Subscriber, Timestamp};
 
@@ -33,20 +32,22 @@ pub(crate) struct Dynamic {
 }
 
 impl Catalog {
-    /// The definitions of commands, and those of dynamic queues whose names they leave.
-    pub(super) fn all_definitions(&mut self, defined: &Arc<QueueManager>) -> Arc<QueueManager> {
-        let mut all = Arc::clone(defined);
-        self.shadowed.clear();
-        for (id, dynamic) in &self.dynamic {
-            let name = &dynamic.definition.base.name;
-            if defined.queues.contains_key(name) {
+    /// Gives a name to the definition of a command, or back to the dynamic queue that has it.
+    pub(super) fn define(&mut self, name: &QueueName, defined: Option<&Queue>) {
+        let mut served = defined.cloned();
+        let from = self.dynamic_names.range((name.clone(), ObjectId::ZERO)..);
+        for (_, id) in from.take_while(|(found, _)| found == name) {
+            if defined.is_some() {
                 self.shadowed.insert(*id);
             } else {
-                let queue = Queue::Local(dynamic.definition.clone());
-                Arc::make_mut(&mut all).queues.insert(name.clone(), queue);
+                self.shadowed.remove(id);
+                served = self
+                    .dynamic
+                    .get(id)
+                    .map(|it| Queue::Local(it.definition.clone()));
             }
         }
-        all
+        self.set_queue(name, served);
     }
 
     /// The definitions of the served queues among `transmitting`.
@@ -158,10 +159,7 @@ impl Catalog {
         }
         let is_served = !self.qmgr.queues.contains_key(name);
         if is_served {
-            let queue = Queue::Local(definition.clone());
-            Arc::make_mut(&mut self.qmgr)
-                .queues
-                .insert(name.clone(), queue);
+            self.set_queue(name, Some(Queue::Local(definition.clone())));
         } else {
             self.shadowed.insert(definition.base.id);
         }
@@ -228,7 +226,7 @@ impl Catalog {
             Some(Queue::Local(local)) if local.base.id == id
         );
         if is_served {
-            Arc::make_mut(&mut self.qmgr).queues.remove(name);
+            self.set_queue(name, None);
         }
         Some(dynamic.definition)
     }
@@ -246,11 +244,9 @@ impl Catalog {
         let definition = &mut self.dynamic.get_mut(&known.id)?.definition;
         definition.base.name = name.clone();
         Arc::make_mut(&mut self.long_names).replace(name.clone());
-        let queue = Queue::Local(definition.clone());
-        Arc::make_mut(&mut self.qmgr)
-            .queues
-            .insert(name.clone(), queue);
-        Some(definition.clone())
+        let definition = definition.clone();
+        self.set_queue(name, Some(Queue::Local(definition.clone())));
+        Some(definition)
     }
 
     /// Changes the definition of a dynamic queue and returns it.
@@ -290,15 +286,14 @@ impl Catalog {
         if altered.usage == Usage::Transmission {
             self.transmitting.insert(id);
         }
-        let defined = Arc::make_mut(&mut self.qmgr);
         let served = matches!(
-            defined.queues.get(&name),
+            self.qmgr.queues.get(&name),
             Some(Queue::Local(local)) if local.base.id == id
         );
         if !served {
             return Err(Failure::of(ReasonCode::OBJECT_CHANGED, &name));
         }
-        defined.queues.insert(name, Queue::Local(altered.clone()));
+        self.set_queue(&name, Some(Queue::Local(altered.clone())));
         Ok(altered)
     }
 

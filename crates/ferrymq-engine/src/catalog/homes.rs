@@ -7,6 +7,7 @@ use ferrymq_types::{HomeKey, HomeState, QueueManagerName, QueueName, ReasonCode}
 
 use super::Catalog;
 use crate::api::Failure;
+use crate::work::counted;
 
 impl Catalog {
     /// `None` outside a uniform cluster, and until all its nodes know homes.
@@ -14,8 +15,12 @@ impl Catalog {
         self.homes.as_deref()
     }
 
-    pub(crate) fn set_homes(&mut self, homes: Option<Arc<HomeTable>>) {
-        self.homes = homes;
+    /// Returns the names whose homes have changed.
+    pub(crate) fn set_homes(&mut self, homes: Option<Arc<HomeTable>>) -> Vec<HomeKey> {
+        let before = std::mem::replace(&mut self.homes, homes.clone()).unwrap_or_default();
+        counted(homes.unwrap_or_default().changed_since(&before))
+            .cloned()
+            .collect()
     }
 
     /// 2218 if an operator has limited the channel to a member to shorter messages. It would dead-letter this one.

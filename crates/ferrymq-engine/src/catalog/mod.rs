@@ -7,6 +7,7 @@
 
 mod dynamic;
 mod homes;
+mod off_queues;
 mod presentation;
 mod private;
 
@@ -14,6 +15,7 @@ use std::sync::Arc;
 
 use ferrymq_objects::{
     CHANNEL_INITIATION_QUEUE, Command, HomeTable, LocalQueue, Queue, QueueManager, Target, Usage,
+    changed_keys,
 };
 use ferrymq_types::{
     FailureRecord, HOPS_MAX, Intervention, ObjectId, Properties, QueueName, ReasonCode,
@@ -22,8 +24,9 @@ use ferrymq_types::{
 use crate::api::Failure;
 use crate::entry::ROW_BYTES;
 use crate::limits::{Limits, MANAGED_QUEUES_MAX};
-use crate::work::{BTreeMap, BTreeSet, counted};
+use crate::work::{BTreeMap, BTreeSet};
 use dynamic::Dynamic;
+use off_queues::OffQueues;
 use private::Owners;
 
 pub(crate) use dynamic::ID_BIT;
@@ -33,6 +36,8 @@ pub(crate) use private::{NameFormat, Owner};
 pub(crate) struct Catalog {
     /// The definitions in force: those of commands and of dynamic queues.
     qmgr: Arc<QueueManager>,
+    /// Those of commands alone.
+    defined: Arc<QueueManager>,
     limits: Limits,
     homes: Option<Arc<HomeTable>>,
     /// Fields of later command versions are not stored.
@@ -57,15 +62,24 @@ pub(crate) struct Catalog {
     owners: Owners,
     /// The names of dynamic queues whose MQ names may also stand for other names.
     long_names: Arc<std::collections::BTreeSet<QueueName>>,
-    /// Queues that messages are moved to when they cannot be delivered.
-    off_queues: BTreeSet<QueueName>,
+    off_queues: OffQueues,
     /// Whether the redelivery policies changed since the queues were given theirs.
     policies_changed: bool,
+}
+
+/// The queues that new definitions concern.
+#[derive(Debug, Default)]
+pub(crate) struct ChangedQueues {
+    pub(crate) names: BTreeSet<QueueName>,
+    /// The local queues that had or have these names.
+    pub(crate) ids: BTreeSet<ObjectId>,
 }
 
 impl Catalog {
     pub(crate) fn new(qmgr: Arc<QueueManager>) -> Self {
         Self {
+            off_queues: OffQueues::of(&qmgr),
+            defined: Arc::clone(&qmgr),
             qmgr,
             limits: Limits::default(),
             homes: None,
@@ -82,7 +96,6 @@ impl Catalog {
             managed_max: MANAGED_QUEUES_MAX,
             owners: Owners::default(),
             long_names: Arc::default(),
-            off_queues: BTreeSet::new(),
             policies_changed: true,
         }
     }
@@ -201,9 +214,8 @@ impl Catalog {
         self.draining = true;
     }
 
-    /// Rebuilds the set of backout and dead-letter queues. Returns whether the policies changed since the last call.
-    pub(crate) fn reindex(&mut self) -> bool {
-        self.off_queues = off_queues(&self.qmgr);
+    /// Whether the policies changed since the last call.
+    pub(crate) fn take_policy_change(&mut self) -> bool {
         std::mem::take(&mut self.policies_changed)
     }
 
@@ -261,38 +273,29 @@ impl Catalog {
         Ok(())
     }
 
-    /// The queues whose definitions changed; `None` if that, or what else changed, matters for others too.
-    pub(crate) fn changed_queues(&self, before: &QueueManager) -> Option<Vec<QueueName>> {
-        if self.policies_changed || before.attributes != self.qmgr.attributes {
-            return None;
-        }
-        let mut changed = Vec::new();
-        for (name, old, new) in self.qmgr.queues_changed_since(before) {
-            if [old, new]
-                .into_iter()
-                .flatten()
-                .any(|q| self.concerns_others(q))
-            {
-                return None;
-            }
-            changed.push(name.clone());
-        }
-        Some(changed)
+    /// The next queue that may have become a backout queue, or ceased to be one.
+    pub(crate) fn next_reclassified(&mut self) -> Option<QueueName> {
+        self.off_queues.next_changed()
     }
 
-    /// Whether what a queue says is about another one.
-    fn concerns_others(&self, queue: &Queue) -> bool {
-        match queue {
-            Queue::Local(q) => q.backout_requeue_name.is_some() || initiated_by(q).is_some(),
-            Queue::Model(model) => model.template.backout_requeue_name.is_some(),
-            Queue::Alias(alias) => self.off_queues.contains(&alias.base.name),
-            Queue::Remote(_) => false,
+    /// Changes one of the definitions in force.
+    fn set_queue(&mut self, name: &QueueName, queue: Option<Queue>) {
+        let qmgr = Arc::make_mut(&mut self.qmgr);
+        if let Some(old) = qmgr.queues.remove(name) {
+            self.off_queues.count(qmgr, &old, -1);
+        }
+        if let Some(new) = queue {
+            self.off_queues.count(qmgr, &new, 1);
+            qmgr.queues.insert(new.base().name.clone(), new);
         }
     }
 
     /// Whether a queue is one for messages that failed or could not be delivered, by its use or since `DEADQ` or a `BOQNAME` names it.
     pub(crate) fn keeps_failed(&self, definition: &LocalQueue) -> bool {
-        self.off_queues.contains(&definition.base.name) || definition.usage.keeps_failed()
+        let name = &definition.base.name;
+        self.off_queues.contains(name)
+            || self.qmgr.attributes.dead_letter_queue_name.as_ref() == Some(name)
+            || definition.usage.keeps_failed()
     }
 
     /// The local queue of this name.
@@ -314,10 +317,34 @@ impl Catalog {
         ["queue manager ", self.qmgr.attributes.name.as_str()].concat()
     }
 
-    /// Installs new definitions and returns the previous ones.
-    pub(crate) fn replace(&mut self, qmgr: &Arc<QueueManager>) -> Arc<QueueManager> {
-        let all = self.all_definitions(qmgr);
-        let before = std::mem::replace(&mut self.qmgr, all);
+    /// Installs new definitions. Returns the previous ones, and the queues that the change concerns; `None` is all.
+    pub(crate) fn replace(
+        &mut self,
+        defined: &Arc<QueueManager>,
+    ) -> (Arc<QueueManager>, Option<ChangedQueues>) {
+        let mut all = QueueManager::clone(defined);
+        all.queues.clone_from(&self.qmgr.queues);
+        let before = std::mem::replace(&mut self.qmgr, Arc::new(all));
+        let earlier = std::mem::replace(&mut self.defined, Arc::clone(defined));
+        let mut changed = ChangedQueues::default();
+        for name in changed_keys(&earlier.queues, &defined.queues) {
+            self.define(name, defined.queues.get(name));
+            changed.names.insert(name.clone());
+        }
+        if self.dynamic.is_empty() {
+            // They are equal, and now share their memory.
+            self.qmgr = Arc::clone(defined);
+        }
+        changed
+            .names
+            .extend(std::iter::from_fn(|| self.next_reclassified()));
+        for name in &changed.names {
+            for qmgr in [&before, &self.qmgr] {
+                if let Some(Queue::Local(local)) = qmgr.queues.get(name) {
+                    changed.ids.insert(local.base.id);
+                }
+            }
+        }
         // What policies say of a queue depends on whether it is the dead-letter queue.
         let dead_letter_queue = |q: &QueueManager| q.attributes.dead_letter_queue_name.clone();
         self.policies_changed = before.redelivery != self.qmgr.redelivery
@@ -325,31 +352,9 @@ impl Catalog {
             || before.attributes.names_dead_letters_by_topic()
                 != self.qmgr.attributes.names_dead_letters_by_topic()
             || before.dead_letter_rules != self.qmgr.dead_letter_rules;
-        before
+        let concerns_all = self.policies_changed || before.attributes != self.qmgr.attributes;
+        (before, (!concerns_all).then_some(changed))
     }
-}
-
-/// Queues that messages are moved to when they cannot be delivered: they do not expire there (invariant D7). Those of models
-/// too, whose queues come later.
-fn off_queues(qmgr: &QueueManager) -> BTreeSet<QueueName> {
-    let backout_queue = |queue: &Queue| match queue {
-        Queue::Local(local) => local.backout_requeue_name.clone(),
-        Queue::Model(model) => model.template.backout_requeue_name.clone(),
-        Queue::Remote(_) | Queue::Alias(_) => None,
-    };
-    let mut names: BTreeSet<QueueName> = counted(qmgr.queues.values())
-        .filter_map(backout_queue)
-        .collect();
-    let targets: Vec<QueueName> = names
-        .iter()
-        .filter_map(|name| match qmgr.queues.get(name) {
-            Some(Queue::Alias(alias)) => alias.target.clone(),
-            Some(Queue::Local(_) | Queue::Remote(_) | Queue::Model(_)) | None => None,
-        })
-        .collect();
-    names.extend(targets);
-    names.extend(qmgr.attributes.dead_letter_queue_name.clone());
-    names
 }
 
 /// The initiation queue of a queue with a trigger that starts no channel.

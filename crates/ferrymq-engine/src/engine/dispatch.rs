@@ -629,10 +629,12 @@ impl Engine {
     }
 
     pub(super) fn definitions_changed(&mut self, step: &mut Step<'_>, qmgr: Arc<QueueManager>) {
-        let before = self.catalog.replace(&qmgr);
+        let (before, changed) = self.catalog.replace(&qmgr);
         let gets = self.take_superseded_gets();
-        let could_trigger = match self.catalog.changed_queues(&before) {
-            Some(changed) => queue_admin_handler!(self).adopt_changed(step, &before, changed),
+        let could_trigger = match &changed {
+            Some(changed) => {
+                queue_admin_handler!(self).adopt_changed(step, &before, &changed.names)
+            }
             None => {
                 let could_trigger =
                     provisioning_handler!(self).adopt_definitions(&mut self.events, step.now);
@@ -649,7 +651,18 @@ impl Engine {
         if before.clusters != self.catalog.qmgr().clusters {
             queue_admin_handler!(self).adopt_clusters(step);
         }
-        move_handler!(self).end_inhibited_reads(step);
+        match &changed {
+            Some(changed) => {
+                for name in &changed.names {
+                    if let Ok((read, _)) = before.resolve_for_input(name)
+                        && self.queues.input_queue(&self.catalog, name).ok() != Some(read.base.id)
+                    {
+                        move_handler!(self).end_inhibited_reads_of(step, read.base.id);
+                    }
+                }
+            }
+            None => move_handler!(self).end_inhibited_reads(step),
+        }
         sender_handler!(self).end_inhibited_senders(step);
         for queue in could_trigger {
             self.queues
@@ -657,7 +670,11 @@ impl Engine {
             self.queues.check_trigger(queue, Cause::Changed);
         }
         move_handler!(self).retry_poison(step);
-        self.adopt_uniform_cluster(step.now, before.clusters != self.catalog.qmgr().clusters);
+        self.adopt_uniform_cluster(
+            step.now,
+            changed.as_ref(),
+            before.clusters != self.catalog.qmgr().clusters,
+        );
         self.pass_to_heirs(step, gets);
     }
 

@@ -30,10 +30,10 @@ fn commit_of(request: &Request) -> Option<Option<UnitOfWorkId>> {
 }
 
 impl Engine {
-    pub(super) fn adopt_outboxes(&mut self, now: Timestamp) {
+    pub(super) fn adopt_outboxes(&mut self, changed: &[HomeKey], now: Timestamp) {
         let last = Sequence::new(self.journal.last_sequence());
         self.forwarding
-            .adopt(&self.catalog, &self.queues, last, now);
+            .adopt(&self.catalog, &self.queues, changed, last, now);
     }
 
     /// As [`Self::ask`], on a member that has outboxes or while a name moves.

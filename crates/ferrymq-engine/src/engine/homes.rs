@@ -13,19 +13,34 @@ use crate::requests::Pending;
 
 impl Engine {
     pub(super) fn set_homes(&mut self, step: &mut Step<'_>, homes: Option<Arc<HomeTable>>) {
-        self.catalog.set_homes(homes);
-        self.adopt_outboxes(step.now);
-        move_handler!(self).end_inhibited_reads(step);
+        let concerns_all = self.catalog.homes().is_some() != homes.is_some();
+        let changed = self.catalog.set_homes(homes);
+        self.adopt_outboxes(&changed, step.now);
+        if concerns_all {
+            self.redistribution
+                .adopt(&self.catalog, &self.queues, &self.requests, None, step.now);
+        }
+        for key in &changed {
+            if let HomeKey::Queue(name) | HomeKey::Input(name) = key {
+                self.end_reads_away_from_home(step, name);
+            }
+        }
+    }
+
+    fn end_reads_away_from_home(&mut self, step: &mut Step<'_>, name: &QueueName) {
+        let Ok(queue) = self.catalog.local(name) else {
+            return;
+        };
+        if self.queues.input_queue(&self.catalog, name).is_err() {
+            move_handler!(self).end_inhibited_reads_of(step, queue);
+        }
         // A queue manager that joins the cluster brings its waiting gets with it.
-        let refused = self.requests.iter().filter_map(|(id, pending)| {
-            let Pending::Get(get) = pending else {
-                return None;
-            };
-            let queue = self.queues.get(get.queue)?.name();
-            Some((*id, self.catalog.check_input(queue, true).err()?))
-        });
-        let refused = refused.collect();
-        reader_handler!(self).fail_reads(step, refused);
+        if let Err(failure) = self.catalog.check_input(name, true) {
+            let reads = self.requests.of_queue(queue).into_iter();
+            let gets = reads.filter(|id| matches!(self.requests.get(*id), Some(Pending::Get(_))));
+            let refused = gets.map(|id| (id, failure.clone())).collect();
+            reader_handler!(self).fail_reads(step, refused);
+        }
     }
 
     /// The answer waits for all earlier changes: a subscription whose deletion a crash undoes must still have its home.

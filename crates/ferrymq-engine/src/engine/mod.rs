@@ -162,7 +162,8 @@ impl Engine {
                 // A transmission queue may have found no room.
                 queue_admin_handler!(self).adopt_clusters(&mut step);
                 subscription_handler!(self).provide_queues(&mut step);
-                self.adopt_uniform_cluster(now, false);
+                self.redistribution
+                    .adopt(&self.catalog, &self.queues, &self.requests, None, now);
             }
             Input::ChannelChanged { channel, health } => {
                 move_handler!(self).channel_changed(&mut step, channel, health);

@@ -171,6 +171,7 @@ impl EngineBuilder {
             effects,
         };
         engine.queues.recovered(&engine.catalog, self.now);
+        provisioning_handler!(engine).adopt_backout_queues(self.now);
         let last = Sequence::new(engine.journal.last_sequence());
         engine.queues.resume_purges(&engine.catalog, last);
         engine.journal.restart_retention(self.now);
@@ -215,7 +216,7 @@ impl EngineBuilder {
             self.failed,
         );
         queue_admin_handler!(engine).adopt_clusters(&mut step);
-        engine.adopt_uniform_cluster(self.now, true);
+        engine.adopt_uniform_cluster(self.now, None, true);
         event_handler!(engine).report_started(&mut step);
         // What failed for the last time when the queue manager ended leaves now, not when somebody comes upon it.
         move_handler!(engine).retry_poison(&mut step);

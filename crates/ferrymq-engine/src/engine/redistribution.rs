@@ -1,9 +1,10 @@
 //! Drives the moves between the members of a uniform cluster.
 
-use ferrymq_types::{ChannelName, Position, QueueName, Sequence, Timestamp};
+use ferrymq_types::{ChannelName, HomeKey, Position, QueueName, Sequence, Timestamp};
 
 use super::Engine;
 use crate::api::{ClientReply, ConnectionId, Get, Reply, Request, RequestId, Step};
+use crate::catalog::ChangedQueues;
 use crate::handlers::provisioning::provisioning_handler;
 use crate::handlers::readers::reader_handler;
 use crate::handlers::redistribute::redistribute_handler;
@@ -18,10 +19,27 @@ impl Engine {
         }
     }
 
-    pub(super) fn adopt_uniform_cluster(&mut self, now: Timestamp, channels_changed: bool) {
-        self.adopt_outboxes(now);
+    /// Follows the definitions of some queues, or with `None` of all.
+    pub(super) fn adopt_uniform_cluster(
+        &mut self,
+        now: Timestamp,
+        changed: Option<&ChangedQueues>,
+        channels_changed: bool,
+    ) {
+        let ids = changed.map(|it| &it.ids);
+        self.forwarding.forget_outboxes(ids);
+        let keys: Vec<HomeKey> = match changed {
+            Some(changed) => changed.names.iter().cloned().map(HomeKey::Queue).collect(),
+            None => {
+                let homes = self.catalog.homes().into_iter().flat_map(|it| it.iter());
+                homes.map(|(key, _)| key).collect()
+            }
+        };
+        self.adopt_outboxes(&keys, now);
+        let aimed = ids.filter(|_| !channels_changed);
         self.redistribution
-            .adopt(&self.catalog, &self.queues, &self.requests, now);
+            .adopt(&self.catalog, &self.queues, &self.requests, aimed, now);
+        self.redistribution.note_max_depths(&self.queues, ids);
         if channels_changed {
             self.redistribution.adopt_orphans(&self.catalog, now);
         }
@@ -29,10 +47,13 @@ impl Engine {
 
     /// Takes out the gets of dynamic queues that a definition has just superseded. [`Self::pass_to_heirs`] must follow.
     pub(super) fn take_superseded_gets(&mut self) -> Vec<(RequestId, ConnectionId, Get)> {
-        let found = self.requests.iter().filter(|(_, pending)| {
-            matches!(pending, Pending::Get(p) if self.catalog.heir_of(p.queue).is_some())
-        });
-        let ids: Vec<RequestId> = found.map(|(id, _)| *id).collect();
+        let reads = self
+            .catalog
+            .superseded()
+            .flat_map(|(queue, _)| self.requests.of_queue(queue));
+        let ids = Vec::from_iter(
+            reads.filter(|id| matches!(self.requests.get(*id), Some(Pending::Get(_)))),
+        );
         let mut gets = Vec::new();
         for id in ids {
             if let Some(Pending::Get(p)) = self.requests.resume(&mut self.queues, id) {
@@ -64,6 +85,7 @@ impl Engine {
                 && let Some((old, definition)) = self.catalog.rename_hidden(id)
             {
                 provisioning_handler!(self).adopt(&definition, step.now);
+                provisioning_handler!(self).adopt_backout_queues(step.now);
                 self.queues.write_queue_row(&mut self.journal, step, id);
                 renamed.push((old, definition.base.name));
             }

@@ -15,14 +15,14 @@ use std::time::Duration;
 
 use ferrymq_objects::Queue;
 use ferrymq_types::{
-    HomeKey, HomeState, ObjectId, QueueManagerName, QueueName, Sequence, Timestamp,
+    Home, HomeKey, HomeState, ObjectId, QueueManagerName, QueueName, Sequence, Timestamp,
 };
 
 use crate::api::{ChannelHealth, ConnectionId, RequestId};
 use crate::catalog::Catalog;
 use crate::queues::Queues;
 use crate::routes::Routes;
-use crate::work::{BTreeMap, BTreeSet};
+use crate::work::{BTreeMap, BTreeSet, counted};
 use answers::Answers;
 use flushes::Flush;
 use parking::{Parking, Pause};
@@ -43,6 +43,8 @@ pub(crate) struct Forwarding {
     busy: BTreeMap<ObjectId, Progress>,
     answers: Answers,
     flushes: BTreeMap<RequestId, Flush>,
+    /// The names that have a successor.
+    moving: BTreeSet<HomeKey>,
     pause: Option<Pause>,
     parking: Parking,
     reviewed: Timestamp,
@@ -93,42 +95,64 @@ impl Forwarding {
             .then(|| self.reviewed.saturating_add(REVIEW_INTERVAL))
     }
 
-    /// Follows the homes and the definitions. `last` is the newest sequence number.
+    /// The definitions of these queues have changed; `None` is all. [`Self::adopt`] must follow.
+    pub(crate) fn forget_outboxes(&mut self, queues: Option<&BTreeSet<ObjectId>>) {
+        let Some(queues) = queues else {
+            return self.outboxes.clear();
+        };
+        for queue in queues {
+            self.outboxes.remove(queue);
+        }
+    }
+
+    /// Follows the homes and the definitions of some names. `last` is the newest sequence number.
     pub(crate) fn adopt(
         &mut self,
         catalog: &Catalog,
         queues: &Queues,
+        changed: &[HomeKey],
         last: Sequence,
         now: Timestamp,
     ) {
-        self.outboxes.clear();
         let earlier = self.pause.take();
         let (qmgr, Some(homes)) = (catalog.qmgr(), catalog.homes()) else {
-            return;
+            self.moving.clear();
+            return self.outboxes.clear();
         };
-        for (key, home) in homes.iter() {
-            let queue = if let HomeKey::Queue(name) = &key
+        let ordered = |key: &HomeKey| {
+            if let HomeKey::Queue(name) = key
                 && let Some(Queue::Local(local)) = qmgr.queue(name)
                 && qmgr.is_ordered_in_cluster(local)
             {
                 Some(local.base.id)
-            } else if matches!(key, HomeKey::Subscription(_)) {
-                None
             } else {
+                None
+            }
+        };
+        let is_sending = |home: &Home| matches!(home.state(), HomeState::Moving(_));
+        for key in counted(changed) {
+            let home = homes.get(key);
+            self.moving.remove(key);
+            if home.is_some_and(|it| it.successor().is_some()) {
+                self.moving.insert(key.clone());
+            }
+            let Some(queue) = ordered(key) else {
                 continue;
             };
-            let is_sending = matches!(home.state(), HomeState::Moving(_));
-            if home.successor().is_some() {
-                self.pause
-                    .get_or_insert_with(|| Pause::new(earlier.as_ref(), last, now))
-                    .add(key, queue, is_sending);
-            }
-            if let Some(queue) = queue
-                && !is_sending
-                && *home.member() != qmgr.attributes.name
+            self.outboxes.remove(&queue);
+            if let Some(home) =
+                home.filter(|it| !is_sending(it) && *it.member() != qmgr.attributes.name)
             {
                 self.outboxes.insert(queue, home.member().clone());
                 self.busy.entry(queue).or_default();
+            }
+        }
+        for key in &self.moving {
+            let queue = ordered(key);
+            if queue.is_some() || matches!(key, HomeKey::Subscription(_)) {
+                self.pause
+                    .get_or_insert_with(|| Pause::new(earlier.as_ref(), last, now))
+                    .add(key.clone(), queue, homes.get(key).is_some_and(is_sending));
             }
         }
         self.await_recovered(catalog, queues, now);

@@ -261,7 +261,7 @@ impl ProvisioningHandler<'_> {
         let qmgr = Arc::clone(self.catalog.qmgr());
         events.reindex(self.catalog);
         let mut could_trigger = Vec::new();
-        if self.catalog.reindex() {
+        if self.catalog.take_policy_change() {
             self.adopt_policies();
         }
         for queue in qmgr.queues.values() {
@@ -272,6 +272,15 @@ impl ProvisioningHandler<'_> {
             }
         }
         could_trigger
+    }
+
+    /// Follows a change to the `BOQNAME` of a dynamic queue.
+    pub(crate) fn adopt_backout_queues(&mut self, now: Timestamp) {
+        while let Some(name) = self.catalog.next_reclassified() {
+            if let Some(Queue::Local(definition)) = self.catalog.qmgr().queues.get(&name).cloned() {
+                self.adopt(&definition, now);
+            }
+        }
     }
 
     /// Gives every queue what the policies say of it now. Messages that wait already are due when they were.

@@ -149,23 +149,6 @@ impl QueueState {
             HoldCause::Faulted => !self.is_faulted(),
         })
     }
-
-    /// Records why a message is held; the caller reports and journals it. Returns the message and its earlier record.
-    pub(crate) fn hold(
-        &mut self,
-        sequence: Sequence,
-        failed: Failed,
-    ) -> Option<(Entry, Option<Held>)> {
-        let entry = self.change(sequence, |entry| {
-            entry.journaled_count = entry.backout_count
-        })?;
-        let held = Held {
-            failed,
-            cause: HoldCause::Refused,
-            is_accounted: true,
-        };
-        Some((entry, self.poison.insert(sequence, held)))
-    }
 }
 
 impl Queues {
@@ -247,12 +230,36 @@ impl Queues {
     }
 
     /// The served or ended queues that have held messages.
-    pub(crate) fn holding(&self) -> Vec<ObjectId> {
-        self.by_id
-            .iter()
-            .filter(|(_, q)| !q.poison.is_empty() && q.failure_definition().is_some())
-            .map(|(id, _)| *id)
-            .collect()
+    pub(crate) fn holding(&mut self) -> Vec<ObjectId> {
+        self.holding
+            .retain(|id| self.by_id.get(id).is_some_and(|q| !q.poison.is_empty()));
+        let all = self.holding.iter().copied();
+        all.filter(|id| {
+            self.get(*id)
+                .is_some_and(|q| q.failure_definition().is_some())
+        })
+        .collect()
+    }
+
+    /// Records why a message is held; the caller reports and journals it. Returns its queue, the message and its earlier record.
+    pub(crate) fn hold(
+        &mut self,
+        queue: ObjectId,
+        sequence: Sequence,
+        failed: Failed,
+    ) -> Option<(&mut QueueState, Entry, Option<Held>)> {
+        let q = self.by_id.get_mut(&queue)?;
+        let entry = q.change(sequence, |entry| {
+            entry.journaled_count = entry.backout_count
+        })?;
+        let held = Held {
+            failed,
+            cause: HoldCause::Refused,
+            is_accounted: true,
+        };
+        let before = q.poison.insert(sequence, held);
+        self.holding.insert(queue);
+        Some((q, entry, before))
     }
 
     /// Records why a message is held, without reporting it yet.
@@ -275,6 +282,7 @@ impl Queues {
                 is_accounted,
             };
             q.poison.insert(sequence, held);
+            self.holding.insert(queue);
         }
     }
 }

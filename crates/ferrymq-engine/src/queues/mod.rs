@@ -74,6 +74,8 @@ pub(crate) struct Queues {
     unserved: BTreeSet<ObjectId>,
     /// Dynamic queues that are deleted and of which somebody has messages in hand, unless they are being purged.
     retiring: BTreeSet<ObjectId>,
+    /// Those that may have held messages.
+    holding: BTreeSet<ObjectId>,
     purges: Purges,
     /// Messages that can expire now, by time.
     expiry: Ordered<(Timestamp, ObjectId, Sequence), ()>,

@@ -28,8 +28,6 @@ pub(super) struct Announcement {
     last_grant: u64,
     /// The queues that are known to be full.
     full: BTreeSet<ObjectId>,
-    /// Any queue may have a new `MAXDEPTH`.
-    checks_all: bool,
 }
 
 fn is_full_at(queue: &QueueState, depth: u64) -> bool {
@@ -49,16 +47,8 @@ impl Announcement {
             && self.full.insert(queue.id())
     }
 
-    pub(super) const fn note_definitions(&mut self) {
-        self.checks_all = true;
-    }
-
     fn review_full_queues(&mut self, queues: &Queues) {
         let is_full = |q: &QueueState| is_full_at(q, q.depth());
-        if std::mem::take(&mut self.checks_all) {
-            let full = queues.iter().filter(|q| is_full(q)).take(FULL_QUEUES_MAX);
-            self.full = full.map(QueueState::id).collect();
-        }
         self.full.retain(|id| queues.get(*id).is_some_and(is_full));
     }
 
@@ -116,6 +106,26 @@ fn can_be_read(queue: &QueueState) -> bool {
 }
 
 impl Redistribution {
+    /// These queues may have a new `MAXDEPTH`; `None` is all.
+    pub(crate) fn note_max_depths(
+        &mut self,
+        queues: &Queues,
+        changed: Option<&BTreeSet<ObjectId>>,
+    ) {
+        let full = &mut self.announcement.full;
+        let check = |queue: &QueueState| {
+            if !is_full_at(queue, queue.depth()) {
+                full.remove(&queue.id());
+            } else if full.len() < FULL_QUEUES_MAX {
+                full.insert(queue.id());
+            }
+        };
+        match changed {
+            Some(ids) => ids.iter().filter_map(|id| queues.get(*id)).for_each(check),
+            None => queues.iter().for_each(check),
+        }
+    }
+
     /// Answers `id` once the presence differs from `known`. There is one watcher at a time.
     pub(crate) fn watch(
         &mut self,

@@ -7,7 +7,7 @@ use ferrymq_types::{ObjectId, Sequence, Timestamp};
 use super::Redistribution;
 use super::sharing::is_within;
 use crate::limits::MOVE_PAUSE_MAX;
-use crate::queues::{QueueState, Queues};
+use crate::queues::QueueState;
 use crate::work::BTreeMap;
 
 #[derive(Debug, Default)]
@@ -24,8 +24,12 @@ impl Pauses {
             .retain(|_, (_, since)| is_within(Some(*since), MOVE_PAUSE_MAX, now));
     }
 
-    pub(super) fn forget_deleted(&mut self, queues: &Queues) {
-        self.arrivals.retain(|id, _| queues.get(*id).is_some());
+    pub(super) fn queues(&self) -> impl Iterator<Item = ObjectId> {
+        self.arrivals.keys().copied()
+    }
+
+    pub(super) fn forget(&mut self, queue: ObjectId) {
+        self.arrivals.remove(&queue);
     }
 }
 

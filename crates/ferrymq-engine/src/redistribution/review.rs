@@ -31,12 +31,13 @@ enum Cause {
 }
 
 impl Redistribution {
-    /// Follows the definitions.
+    /// Follows the definitions of some queues, or with `None` of all.
     pub(crate) fn adopt(
         &mut self,
         catalog: &Catalog,
         queues: &Queues,
         requests: &Requests,
+        changed: Option<&BTreeSet<ObjectId>>,
         now: Timestamp,
     ) {
         let attributes = &catalog.qmgr().attributes;
@@ -55,21 +56,31 @@ impl Redistribution {
             }
         }
         self.peers.adopt(catalog);
-        self.announcement.note_definitions();
-        self.counts.retain(|id, _| queues.get(*id).is_some());
-        self.pauses.forget_deleted(queues);
-        let offered = self.peers.offered();
-        let offered = offered.filter_map(|name| catalog.local(name).ok());
-        let mut all: BTreeSet<ObjectId> = offered.chain(self.scans.queues()).collect();
+        let mut all = changed.cloned().unwrap_or_else(|| {
+            let offered = self
+                .peers
+                .offered()
+                .filter_map(|name| catalog.local(name).ok());
+            let known = self
+                .scans
+                .queues()
+                .chain(self.demand.queues())
+                .chain(self.counts.keys().copied());
+            offered.chain(known).chain(self.pauses.queues()).collect()
+        });
         self.heirs.clear();
         for (queue, heir) in catalog.superseded() {
             self.demand.forget(queue);
             self.heirs.insert(heir);
             all.insert(queue);
         }
-        // The order of a queue may have changed, or it may take no part any more.
-        self.sharing.end_scans(catalog, queues);
         for queue in all {
+            // Its order may have changed, or it may take no part any more.
+            self.sharing.end_scans(catalog, queues, queue);
+            if queues.get(queue).is_none() {
+                self.counts.remove(&queue);
+                self.pauses.forget(queue);
+            }
             self.aim(catalog, queues, queue, Cause::Anything);
         }
         self.review_soon(now);

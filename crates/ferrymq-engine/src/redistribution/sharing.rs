@@ -151,15 +151,21 @@ impl Sharing {
         load.is_some_and(|load| load.idle.is_empty() == waits)
     }
 
-    /// Shares no backlog until its queue is aimed or reviewed again, and forgets the queues that take no part any more.
-    pub(super) fn end_scans(&mut self, catalog: &Catalog, queues: &Queues) {
-        self.loads.retain(|id, _| {
-            queues
-                .get(*id)
-                .is_some_and(|it| serves_waiting(catalog, it))
-        });
-        self.ready.clear();
-        self.loads.values_mut().for_each(|load| load.scans.clear());
+    /// Shares no backlog of a queue until it is aimed or reviewed again, and forgets it if it takes no part any more.
+    pub(super) fn end_scans(&mut self, catalog: &Catalog, queues: &Queues, id: ObjectId) {
+        self.suspend_scans(id);
+        if !queues.get(id).is_some_and(|it| serves_waiting(catalog, it)) {
+            self.loads.remove(&id);
+        } else if let Some(load) = self.loads.get_mut(&id) {
+            load.scans.clear();
+        }
+    }
+
+    fn suspend_scans(&mut self, queue: ObjectId) {
+        let from = self.ready.range((queue, ConsumerFilter::default())..);
+        for scan in Vec::from_iter(from.take_while(|it| it.0 == queue).cloned()) {
+            self.ready.remove(&scan);
+        }
     }
 
     /// Changes all scans of a queue.

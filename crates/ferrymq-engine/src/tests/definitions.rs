@@ -6,7 +6,7 @@ use std::time::Duration;
 use ferrymq_objects::{DeliverySequence, Enabled, Queue};
 use ferrymq_types::{ObjectId, Priority, ReasonCode};
 
-use super::harness::{C1, C2, World, get, local, put, queue_name, unit};
+use super::harness::{C1, C2, World, alias, get, local, put, queue_name, unit};
 use crate::{Closing, Event, Get, Input, Put, Request};
 
 #[test]
@@ -183,4 +183,37 @@ fn a_trigger_is_due_for_the_first_message_for_every_one_or_when_it_can_be_got() 
     assert_eq!(triggers(&w), 4);
     w.crash();
     assert_eq!(triggers(&w), 1);
+}
+
+#[test]
+fn backout_queues_follow_every_sequence_of_three_changes() {
+    let source = |id, name, to| {
+        let mut queue = local(id, name);
+        queue.backout_requeue_name = Some(queue_name(to));
+        Some(Queue::Local(queue))
+    };
+    let via = |to| Some(Queue::Alias(alias(202, "VIA", to)));
+    let changes = [
+        ("S1", source(200, "S1", "VIA")),
+        ("S1", source(200, "S1", "A")),
+        ("S1", None),
+        ("S2", source(201, "S2", "VIA")),
+        ("VIA", via("A")),
+        ("VIA", via("B")),
+        ("VIA", None),
+    ];
+    for sequence in 0..343 {
+        let mut w = World::new();
+        for digit in [1, 7, 49] {
+            let (name, queue) = changes[sequence / digit % 7].clone();
+            w.alter(|qmgr| {
+                qmgr.queues.remove(&queue_name(name));
+                qmgr.queues.extend(queue.map(|it| (queue_name(name), it)));
+            });
+        }
+        let keeps = |w: &World| Vec::from_iter(w.engine.queues().iter().map(|q| q.keeps_expired()));
+        let followed = keeps(&w);
+        w.crash();
+        assert_eq!(followed, keeps(&w), "sequence {sequence}");
+    }
 }

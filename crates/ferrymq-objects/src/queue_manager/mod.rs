@@ -190,6 +190,18 @@ impl QueueManagerAttributes {
 /// Objects by name. A copy shares what did not change since, and costs next to nothing.
 pub type ObjectMap<K, V> = imbl::OrdMap<K, V>;
 
+/// The keys whose values differ between two versions of a map. The parts that they share are skipped.
+pub fn changed_keys<'a, K: Ord, V: PartialEq>(
+    before: &'a ObjectMap<K, V>,
+    after: &'a ObjectMap<K, V>,
+) -> impl Iterator<Item = &'a K> {
+    before.diff(after).map(|item| match item {
+        DiffItem::Add(key, _)
+        | DiffItem::Remove(key, _)
+        | DiffItem::Update { new: (key, _), .. } => key,
+    })
+}
+
 /// A queue manager and its objects, as of one applied command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct QueueManager {

@@ -98,6 +98,13 @@ impl QueueManager {
         found
     }
 
+    /// The queue names or subscription labels whose individual dead-letter or expiry queue `name` could be.
+    pub fn possible_sources<'a>(&'a self, name: &'a QueueName) -> impl Iterator<Item = &'a str> {
+        self.target_names(name.as_str())
+            .into_iter()
+            .map(|parts| parts.source)
+    }
+
     /// The use that the policies have for the queue `name`, also if no source for it exists yet.
     #[must_use]
     pub fn usage_by_policy(&self, name: &QueueName) -> Option<Usage> {

@@ -35,6 +35,11 @@ impl HomeTable {
         self.0.iter().map(|(key, home)| (key.clone(), home))
     }
 
+    /// The names whose homes were added, changed or removed.
+    pub fn changed_since<'a>(&'a self, before: &'a Self) -> impl Iterator<Item = &'a HomeKey> {
+        crate::changed_keys(&before.0, &self.0)
+    }
+
     /// Sets or removes a home.
     pub fn set(&mut self, key: HomeKey, home: Option<Home>) {
         match home {

@@ -391,11 +391,9 @@ impl MoveHandler<'_> {
         for (queue, sequence) in plan.made_due {
             availability_handler!(self).end_delay(queue, sequence);
         }
-        if !plan.faulted.is_empty() {
-            for (queue, sequence) in plan.faulted {
-                self.dead_letters.hold_faulted(self.queues, queue, sequence);
-            }
-            self.end_inhibited_reads(step);
+        for (queue, sequence) in plan.faulted {
+            self.dead_letters.hold_faulted(self.queues, queue, sequence);
+            self.end_inhibited_reads_of(step, queue);
         }
         for (queue, sequence, mut entry, message) in plan.reports {
             if let Some(due) = plan.due.remove(&sequence) {

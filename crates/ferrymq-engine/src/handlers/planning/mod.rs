@@ -407,11 +407,8 @@ impl PlanningHandler<'_> {
             .retry_poison_at(step.now.saturating_add(POISON_RETRY_INTERVAL));
         self.dead_letters.supervise(self.queues, queue);
         let who = self.catalog.myself();
-        let Some(q) = self.queues.get_mut(queue) else {
-            return;
-        };
         let (cause_hash, rejection) = (failed.cause_hash(), failed.rejection(true));
-        let Some((entry, before)) = q.hold(sequence, failed) else {
+        let Some((q, entry, before)) = self.queues.hold(queue, sequence, failed) else {
             return;
         };
         let is_known = before.as_ref().is_some_and(|before| before.is_reported());

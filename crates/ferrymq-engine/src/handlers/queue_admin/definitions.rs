@@ -19,14 +19,18 @@ impl QueueAdminHandler<'_> {
         &mut self,
         step: &mut Step<'_>,
         before: &QueueManager,
-        changed: Vec<QueueName>,
+        changed: &BTreeSet<QueueName>,
     ) -> Vec<ObjectId> {
         let qmgr = Arc::clone(self.catalog.qmgr());
         let mut could_trigger = Vec::new();
         let mut gone = BTreeSet::new();
         for name in changed {
-            let now = match qmgr.queues.get(&name) {
+            if let Some(Queue::Local(old)) = before.queues.get(name) {
+                self.events.forget_initiation(old);
+            }
+            let now = match qmgr.queues.get(name) {
                 Some(Queue::Local(definition)) => {
+                    self.events.note_initiation(definition);
                     if provisioning_handler!(self).adopt(definition, step.now) {
                         could_trigger.push(definition.base.id);
                     }
@@ -34,7 +38,7 @@ impl QueueAdminHandler<'_> {
                 }
                 Some(Queue::Remote(_) | Queue::Alias(_) | Queue::Model(_)) | None => None,
             };
-            if let Some(Queue::Local(old)) = before.queues.get(&name)
+            if let Some(Queue::Local(old)) = before.queues.get(name)
                 && now != Some(old.base.id)
             {
                 gone.insert(old.base.id);

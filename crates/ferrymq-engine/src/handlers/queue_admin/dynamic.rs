@@ -5,7 +5,6 @@ use ferrymq_types::{ObjectId, Position, QueueName, Subscriber};
 
 use super::QueueAdminHandler;
 use crate::api::{Answer, Failure, Reply, Step};
-use crate::catalog::initiated_by;
 use crate::handlers::moves::move_handler;
 use crate::handlers::provisioning::provisioning_handler;
 use crate::handlers::readers::reader_handler;
@@ -40,6 +39,7 @@ impl QueueAdminHandler<'_> {
             return Position::ZERO;
         };
         self.events.forget_initiation(&definition);
+        provisioning_handler!(self).adopt_backout_queues(step.now);
         self.queues.begin_retiring(id, keeps_failed);
         reader_handler!(self).end_reads_of(step, id);
         self.queues.store_deletion(self.journal, step, id);
@@ -57,13 +57,14 @@ impl QueueAdminHandler<'_> {
         id: ObjectId,
         attributes: &Attributes,
     ) -> Answer {
-        let before = self.catalog.dynamic(id);
-        let initiation = before.and_then(|it| initiated_by(&it.definition).cloned());
+        let before = self.catalog.dynamic(id).map(|it| it.definition.clone());
         let altered = self.catalog.alter_dynamic(id, attributes, step.now)?;
         let could_trigger = provisioning_handler!(self).adopt(&altered, step.now);
-        if initiation.as_ref() != initiated_by(&altered) {
-            self.events.reindex(self.catalog);
+        provisioning_handler!(self).adopt_backout_queues(step.now);
+        if let Some(before) = before {
+            self.events.forget_initiation(&before);
         }
+        self.events.note_initiation(&altered);
         move_handler!(self).end_inhibited_reads_of(step, id);
         if could_trigger {
             self.queues.check_trigger(id, Cause::Changed);

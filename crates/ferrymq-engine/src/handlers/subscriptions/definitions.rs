@@ -1,13 +1,15 @@
 //! Subscriptions that are there without an application's asking: those that commands define, and durable ones after a restart.
 
-use ferrymq_objects::{KeptObject, Queue, QueueManager};
+use std::sync::Arc;
+
+use ferrymq_objects::{KeptKind, KeptObject, Queue, QueueManager, changed_keys};
 use ferrymq_types::{CorrelationId, ObjectId, QueueName, ReasonCode, Timestamp};
 
 use super::SubscriptionHandler;
 use crate::api::Step;
 use crate::handlers::queue_admin::queue_admin_handler;
 use crate::topics::{DURABLE_QUEUES, Origin, Subscription, is_managed};
-use crate::work::{BTreeMap, BTreeSet};
+use crate::work::{BTreeMap, BTreeSet, counted};
 
 /// What is remembered of a subscription that a command defined.
 struct Known {
@@ -20,14 +22,38 @@ struct Known {
 impl SubscriptionHandler<'_> {
     /// The definitions changed: topics are as they say now, and so are the subscriptions that they make.
     pub(crate) fn adopt_topics(&mut self, step: &mut Step<'_>, before: &QueueManager) {
-        let are_others = before.kept != self.catalog.qmgr().kept;
-        if are_others || before.clusters != self.catalog.qmgr().clusters {
+        let qmgr = Arc::clone(self.catalog.qmgr());
+        let changed = Vec::from_iter(changed_keys(&before.kept, &qmgr.kept));
+        let topics_changed = changed.iter().any(|name| name.kind() == KeptKind::Topic);
+        let (old, new) = (&before.clusters, &qmgr.clusters);
+        if !changed.is_empty() || old != new {
             self.topics.distrust_all(self.catalog);
+        }
+        if topics_changed
+            || before.attributes != qmgr.attributes
+            || old.members != new.members
+            || old.topics != new.topics
+        {
             self.store_non_durable(step);
         }
-        if are_others {
+        let mut concerned = QueueManager::clone(&qmgr);
+        if topics_changed {
             self.topics.rebuild_tree(self.catalog);
-            self.adopt_subscriptions(step, BTreeMap::new());
+        } else {
+            let present = changed.iter().filter_map(|name| qmgr.kept.get(*name));
+            concerned.kept = present.map(|it| (it.name.clone(), it.clone())).collect();
+        }
+        self.adopt_subscriptions(step, &concerned, BTreeMap::new());
+        for old in changed.iter().filter_map(|name| before.kept.get(*name)) {
+            if qmgr.kept.get(&old.name).is_none_or(|new| new.id != old.id)
+                && let Some(number) = self.topics.number_of_object(old.id)
+                && self
+                    .topics
+                    .subscription(number)
+                    .is_some_and(|it| !it.has_ended())
+            {
+                self.end_subscription(step, number);
+            }
         }
         self.provide_queues(step);
     }
@@ -76,12 +102,16 @@ impl SubscriptionHandler<'_> {
         }
     }
 
-    /// Makes the subscriptions that commands define, changes those that are there, and ends those whose definition is gone. One that
+    /// Makes the subscriptions that `concerned` defines, and changes those that are there. One that
     /// asks for what is not possible is none, until somebody mends it.
-    fn adopt_subscriptions(&mut self, step: &mut Step<'_>, mut known: BTreeMap<ObjectId, Known>) {
-        let qmgr = std::sync::Arc::clone(self.catalog.qmgr());
-        let mut defined = BTreeSet::new();
-        for object in KeptObject::subscriptions(&qmgr) {
+    fn adopt_subscriptions(
+        &mut self,
+        step: &mut Step<'_>,
+        concerned: &QueueManager,
+        mut known: BTreeMap<ObjectId, Known>,
+    ) {
+        let qmgr = Arc::clone(self.catalog.qmgr());
+        for object in counted(KeptObject::subscriptions(concerned)) {
             let number = self.topics.number_of_object(object.id);
             let terms = object.terms(&qmgr);
             let current = number.and_then(|number| self.topics.subscription(number));
@@ -89,7 +119,6 @@ impl SubscriptionHandler<'_> {
                 && current.terms == *terms
                 && current.definition == *object
             {
-                defined.insert(object.id);
                 continue;
             }
             let received = current.map_or((0, None), |it| (it.messages, it.last_message));
@@ -132,7 +161,6 @@ impl SubscriptionHandler<'_> {
             }
             let number = number.unwrap_or_else(|| self.journal.next_sequence().get());
             self.add_defined(step, number, subscription);
-            defined.insert(object.id);
             if let Some((queue, _)) = unused {
                 queue_admin_handler!(self).delete_dynamic(
                     step,
@@ -140,17 +168,6 @@ impl SubscriptionHandler<'_> {
                     "change of a subscription to DESTCLAS(PROVIDED)",
                 );
             }
-        }
-        let gone = self
-            .topics
-            .subscriptions()
-            .filter_map(|(number, s)| match s.origin {
-                Origin::Command(object) => (!defined.contains(&object)).then_some(number),
-                Origin::Durable | Origin::NonDurable => None,
-            });
-        let gone: Vec<u64> = gone.collect();
-        for number in gone {
-            self.end_subscription(step, number);
         }
         for before in known.into_values() {
             self.forget(step, Some(before));
@@ -209,7 +226,8 @@ impl SubscriptionHandler<'_> {
                     .adopt_subscription_policy(self.catalog, self.queues, number);
             }
         }
-        self.adopt_subscriptions(step, known);
+        let qmgr = Arc::clone(self.catalog.qmgr());
+        self.adopt_subscriptions(step, &qmgr, known);
         let left: Vec<ObjectId> = self
             .queues
             .iter()
