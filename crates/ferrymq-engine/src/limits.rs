@@ -91,9 +91,6 @@ pub(crate) const SELECTION_REPORTED: u64 = 10_000;
 /// Managed queues of subscriptions, on a node with enough memory. Beyond: 2102.
 pub(crate) const MANAGED_QUEUES_MAX: usize = 100_000;
 
-/// Queues in one page of statistics.
-pub(crate) const STATISTICS_PAGE: usize = 1_000;
-
 /// Marks of browses on one queue. Beyond: 9004.
 pub(crate) const MARKS_MAX: usize = 100_000;
 

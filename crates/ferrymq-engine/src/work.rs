@@ -4,10 +4,14 @@
 //! inserted, popped, cloned or examined by `retain`. A loop over anything else that grows with the queue manager uses [`counted`] or
 //! [`touch`]. The count belongs to the thread, so that no collection needs a reference to it. No decision depends on it.
 
+mod page;
+
 use std::borrow::Borrow;
 use std::cell::Cell;
 use std::collections::{self as plain, btree_map, btree_set, vec_deque};
 use std::ops::{Deref, DerefMut, RangeBounds};
+
+pub(crate) use page::{Bookmark, Page, Rest};
 
 thread_local! {
     static TOUCHED: Cell<usize> = const { Cell::new(0) };
@@ -177,6 +181,13 @@ impl<K: Ord, V> BTreeMap<K, V> {
         R: RangeBounds<Q>,
     {
         counted(self.0.range(range))
+    }
+
+    pub(crate) fn range_mut(
+        &mut self,
+        range: impl RangeBounds<K>,
+    ) -> Counting<btree_map::RangeMut<'_, K, V>> {
+        counted(self.0.range_mut(range))
     }
 
     pub(crate) fn insert(&mut self, key: K, value: V) -> Option<V> {

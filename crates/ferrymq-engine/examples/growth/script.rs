@@ -213,7 +213,6 @@ fn status(rig: &mut Rig) {
     }
     for request in [
         Client::StatisticsOf(name("AWAITED")),
-        Client::StatisticsPage(None),
         Client::Uncommitted,
         Client::UnscopedIds,
         Client::OutcomeWindow,

@@ -230,8 +230,6 @@ pub enum ClientRequest {
     Topics(Box<super::TopicRequest>),
     /// The statistics of one local queue. Reply: [`crate::Reply::Queues`], empty if there is none.
     StatisticsOf(QueueName),
-    /// The statistics of some local queues, from this name on. Reply: [`ClientReply::StatisticsPage`].
-    StatisticsPage(Option<QueueName>),
     /// The dynamic queues with these names. Reply: [`crate::Reply::DynamicQueues`].
     FindDynamic(Vec<QueueName>),
 }
@@ -283,11 +281,6 @@ pub enum ClientReply {
     Commits(Vec<UnitOfWorkRow>, Timestamp),
     /// The answer to [`ClientRequest::Topics`].
     Topics(super::TopicReply),
-    /// The statistics, and the name at which the next page starts.
-    StatisticsPage(
-        BTreeMap<QueueName, super::QueueStatistics>,
-        Option<QueueName>,
-    ),
     /// The replies to consecutive browses, which the runtime releases together. Never empty.
     BrowsePage(Vec<super::Browsed>),
 }

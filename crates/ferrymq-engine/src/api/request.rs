@@ -359,6 +359,8 @@ pub enum Settlement {
 }
 
 /// What can be asked of an engine.
+///
+/// A listing or search that passes more than 500 entries is answered after some [`Input::Ticked`], and is then no snapshot.
 #[derive(Debug, Clone)]
 pub enum Request {
     /// Put a message. Reply: [`crate::Reply::Put`].

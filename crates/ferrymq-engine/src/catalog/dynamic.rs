@@ -17,6 +17,7 @@ use ferrymq_types::{ChannelName, ObjectId, QueueName, ReasonCode, Subscriber, Ti
 use super::Catalog;
 use crate::api::{ConnectionId, FALLBACK_QUEUE, Failure, HandleId, ObjectName};
 use crate::limits::MANAGED_QUEUES_MAX;
+use crate::work::Rest;
 
 /// Ids of dynamic queues have this bit; those of definitions, which are counted from 1, never do.
 pub(crate) const ID_BIT: u64 = 1 << 63;
@@ -312,7 +313,10 @@ impl Catalog {
         self.dynamic.get(&id)
     }
 
-    pub(crate) fn all_dynamic(&self) -> impl Iterator<Item = (&ObjectId, &Dynamic)> {
-        self.dynamic.iter()
+    pub(crate) fn dynamic_in(
+        &self,
+        ids: Rest<ObjectId>,
+    ) -> impl Iterator<Item = (&ObjectId, &Dynamic)> {
+        self.dynamic.range(ids)
     }
 }

@@ -14,11 +14,12 @@ use super::context::MessageContext;
 use super::logical::Grouping;
 use crate::api::{
     Browse, BrowseStep, ConnectionId, Cursor, Failure, HandleId, InputUse, MarkOptions, Object,
-    ObjectName, OpenOptions, Put, Reply, Source, State,
+    ObjectName, OpenOptions, Put, Source, State,
 };
 use crate::catalog::Catalog;
 use crate::queues::{QueueState, Queues};
 use crate::routes::Wish;
+use crate::work::{Bookmark, Page};
 
 /// An open queue.
 #[derive(Debug)]
@@ -67,14 +68,22 @@ pub(crate) struct Bound {
 }
 
 impl Connections {
-    /// Every handle of a queue.
-    pub(crate) fn open_queues(&self, queues: &Queues) -> Reply {
-        let all = self.handles.iter().map(|((connection, _), open)| {
-            let local = open.queue.and_then(|id| queues.get(id));
-            let name = local.map_or(&open.name.queue, |q| q.name());
-            (*connection, name.clone(), open.options)
-        });
-        Reply::OpenQueues(all.collect())
+    /// Lists the handles of queues.
+    pub(crate) fn open_queues(
+        &self,
+        queues: &Queues,
+        mark: &mut Bookmark<(ConnectionId, HandleId)>,
+        found: &mut Vec<(ConnectionId, QueueName, OpenOptions)>,
+    ) -> bool {
+        Page::new().visit(
+            mark,
+            |rest| self.handles.range(rest),
+            |(connection, _), open| {
+                let local = open.queue.and_then(|id| queues.get(id));
+                let name = local.map_or(&open.name.queue, |q| q.name());
+                found.push((*connection, name.clone(), open.options));
+            },
+        )
     }
 
     /// How many queues a connection has open.

@@ -5,7 +5,6 @@ use ferrymq_types::{ObjectId, Position, ReasonCode, Sequence};
 use super::Engine;
 use crate::api::{ConnectionId, Put};
 use crate::limits::Limits;
-use crate::queues::QueueState;
 
 /// The puts of applications that an engine accepts. The others fail with 2071, as do imports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -63,7 +62,7 @@ impl Engine {
     /// The number of messages on all queues.
     #[must_use]
     pub fn message_count(&self) -> u64 {
-        self.queues.iter().map(QueueState::depth).sum()
+        self.queues.message_count()
     }
 
     /// Lowers the number of managed queues that subscriptions may have from 100,000. Existing ones stay.

@@ -2,6 +2,7 @@
 
 use ferrymq_types::{Position, ReasonCode, Sequence};
 
+use super::queries::{Pass, Query};
 use super::{Engine, PutAdmission};
 use crate::api::{ConnectionId, DeadLetterReply, DeadLetterRequest, RequestId, Step};
 use crate::handlers::redrive::redrive_handler;
@@ -33,7 +34,7 @@ impl Engine {
                 return step.answer(id, planned);
             }
             DeadLetterRequest::RetrySources => {
-                at_once(Answer::Queues(self.queues.retry_sources(&self.catalog)))
+                return self.query(step, id, connection, Query::RetrySources(Pass::default()));
             }
             DeadLetterRequest::UndoSources(operation) => at_once(Answer::Queues(
                 self.journal.undo_sources(&self.catalog, operation),
@@ -94,9 +95,10 @@ impl Engine {
                 let (queues, next) = self.queues.locate(ids, after);
                 at_once(Answer::Located(queues, next))
             }
-            DeadLetterRequest::AffectedBy(proposed) => at_once(Answer::Depths(
-                self.queues.affected_by(&self.catalog, &proposed),
-            )),
+            DeadLetterRequest::AffectedBy(proposed) => {
+                let query = Query::AffectedBy(proposed, Pass::default());
+                return self.query(step, id, connection, query);
+            }
             DeadLetterRequest::RuleHits => {
                 at_once(Answer::RuleHits(self.dead_letters.rule_hits().into_inner()))
             }
@@ -107,7 +109,7 @@ impl Engine {
                 at_once(Answer::Overdue(self.dead_letters.take_overdue()))
             }
             DeadLetterRequest::Statistics => {
-                at_once(Answer::Statistics(self.dead_letter_statistics()))
+                return self.query(step, id, connection, Query::DeadTotals(Pass::default()));
             }
         };
         step.reply(id, after, Ok(reply.into()));

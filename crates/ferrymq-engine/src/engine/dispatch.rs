@@ -6,6 +6,7 @@ use ferrymq_objects::QueueManager;
 use ferrymq_types::{Placement, Position, ReasonCode};
 
 use super::Engine;
+use super::queries::{Pass, Query};
 use super::receiver::Discard;
 use crate::api::{
     Answer, AttributedCause, ClientReply, ClientRequest, ConnectionId, Failure, Put, Reply,
@@ -101,6 +102,9 @@ impl Engine {
                 | ClientRequest::FlushPaused
                 | ClientRequest::SendQueue { .. }),
             ) => return self.start_flush(step, (id, connection), request),
+            Request::Client(ClientRequest::Uncommitted) => {
+                return self.query(step, id, connection, Query::Uncommitted(Pass::default()));
+            }
             Request::Client(request) => self.client_request(step, connection, request),
             // These may wait; they answer by themselves.
             Request::Get(get) => match get_handler!(self).start_get(id, connection, get) {
@@ -199,13 +203,19 @@ impl Engine {
             Request::ClearRetained { topic, who } => {
                 subscription_handler!(self).clear_retained(step, &topic, &who)
             }
-            Request::TopicStatus => Ok(self.topics.topic_status(&self.queues)),
+            Request::TopicStatus => {
+                return self.query(step, id, connection, Query::Topics(Pass::default()));
+            }
             Request::Inquire { handle } => status_handler!(self).inquire(connection, handle),
             Request::Set { handle, attributes } => {
                 queue_admin_handler!(self).set(step, connection, handle, &attributes)
             }
-            Request::DynamicQueues => Ok(status_handler!(self).dynamic_queues()),
-            Request::OpenQueues => Ok((Position::ZERO, self.connections.open_queues(&self.queues))),
+            Request::DynamicQueues => {
+                return self.query(step, id, connection, Query::DynamicQueues(Pass::default()));
+            }
+            Request::OpenQueues => {
+                return self.query(step, id, connection, Query::OpenQueues(Pass::default()));
+            }
             Request::AlterQueue { queue, attributes } => {
                 queue_admin_handler!(self).alter_queue(step, &queue, &attributes)
             }
@@ -231,10 +241,16 @@ impl Engine {
             }
             Request::GetUnitOfWork { id } => Ok(self.journal.get_unit_of_work(id)),
             Request::QueueStatistics { beginning } => {
-                Ok(status_handler!(self).statistics_by_prefix(&beginning))
+                let query = Query::Statistics(beginning, Pass::default());
+                return self.query(step, id, connection, query);
             }
-            Request::DeadGroups { after, limit } => Ok(self.queues.dead_groups(after, limit)),
-            Request::FindDead { message_id } => Ok(self.queues.find_dead(&self.bodies, message_id)),
+            Request::DeadGroups { after, limit } => {
+                return self.query(step, id, connection, Query::dead_groups(after, limit));
+            }
+            Request::FindDead { message_id } => {
+                let query = Query::FindDead(message_id, Pass::default());
+                return self.query(step, id, connection, query);
+            }
             Request::PlanJob(order) => redrive_handler!(self).plan_job(step, *order, None),
             Request::ControlJob { id, control } => {
                 self.jobs.control_job(&mut self.journal, step, id, control)
@@ -258,7 +274,9 @@ impl Engine {
                 Err(failure) => Err(failure),
             },
             Request::ReopenQueue { queue } => queue_admin_handler!(self).reopen_queue(step, &queue),
-            Request::Dump { after, limit } => Ok(self.queues.dump(&self.bodies, after, limit)),
+            Request::Dump { after, limit } => {
+                return self.query(step, id, connection, Query::dump(after, limit));
+            }
             Request::Account {
                 after,
                 since,
@@ -562,6 +580,7 @@ impl Engine {
             // It waits, so the caller has taken it.
             ClientRequest::WatchPresence(_)
             | ClientRequest::Topics(_)
+            | ClientRequest::Uncommitted
             | ClientRequest::Flush(_)
             | ClientRequest::FlushPaused
             | ClientRequest::SendQueue { .. } => Err(ReasonCode::UNEXPECTED_ERROR.into()),
@@ -574,10 +593,6 @@ impl Engine {
                 self.redistribution
                     .set_presence(catalog, queues, &member, presence, step.now);
                 Ok((Position::ZERO, Reply::Done))
-            }
-            ClientRequest::Uncommitted => {
-                let counts = ClientReply::Uncommitted(self.transactions.uncommitted().into_inner());
-                Ok((Position::ZERO, Reply::Client(counts)))
             }
             ClientRequest::SetHomes(homes) => {
                 self.set_homes(step, homes);
@@ -606,9 +621,6 @@ impl Engine {
             ClientRequest::PauseMoves(id, names) => Ok(self.pause_moves(id, names, step.now)),
             ClientRequest::ArrivedAfter(position, names) => Ok(self.arrived_after(position, names)),
             ClientRequest::StatisticsOf(name) => Ok(status_handler!(self).statistics_of(&name)),
-            ClientRequest::StatisticsPage(first) => {
-                Ok(status_handler!(self).statistics_page(first))
-            }
             ClientRequest::FindDynamic(names) => Ok(status_handler!(self).find_dynamic(&names)),
             ClientRequest::MoveCounts => Ok(self.move_counts()),
             ClientRequest::RenameHiddenQueues => Ok(self.rename_hidden_queues(step)),
@@ -680,6 +692,7 @@ impl Engine {
 
     /// The connection is gone: what it waited for ends, what it did not commit is backed out (invariant A5).
     pub(super) fn disconnect(&mut self, step: &mut Step<'_>, connection: ConnectionId) {
+        self.cancel_queries(|_, asker| asker == connection);
         let requests: Vec<RequestId> = self.requests.of_connection(connection).collect();
         for id in requests {
             self.cancel(id);

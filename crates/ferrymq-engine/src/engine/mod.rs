@@ -8,6 +8,7 @@ mod forwarding;
 mod hand_over;
 mod homes;
 mod keys;
+mod queries;
 mod receiver;
 mod recovery;
 mod redistribution;
@@ -47,6 +48,7 @@ use crate::requests::Requests;
 use crate::routes::Routes;
 use crate::topics::Topics;
 use crate::transactions::Transactions;
+use queries::Queries;
 
 pub use admission::PutAdmission;
 pub use recovery::EngineBuilder;
@@ -72,6 +74,7 @@ pub struct Engine {
     requests: Requests,
     redistribution: Redistribution,
     forwarding: Forwarding,
+    queries: Queries,
     admission: PutAdmission,
     put_names: Names,
 }
@@ -94,6 +97,7 @@ impl Engine {
             requests: Requests::default(),
             redistribution: Redistribution::default(),
             forwarding: Forwarding::default(),
+            queries: Queries::default(),
             admission: PutAdmission::default(),
             put_names: Names::default(),
         }
@@ -138,7 +142,10 @@ impl Engine {
                 message_handler!(self).discard_non_persistent_dead(&mut step);
                 self.stop(&mut step);
             }
-            Input::Cancelled { id } => self.cancel(id),
+            Input::Cancelled { id } => {
+                self.cancel_queries(|query, _| query == id);
+                self.cancel(id);
+            }
             Input::Shown {
                 connection,
                 unit,
@@ -282,8 +289,9 @@ impl Engine {
     /// Dead-letter counts and the terms of the conservation check.
     #[must_use]
     pub fn dead_letter_statistics(&self) -> DeadLetterStatistics {
-        self.journal
-            .statistics(self.message_count(), self.queues.dead_totals())
+        let (mut mark, mut totals) = Default::default();
+        while !self.queues.dead_totals(&mut mark, &mut totals) {}
+        self.journal.statistics(self.message_count(), totals)
     }
 
     /// The non-persistent messages that a clean stop keeps: those of `NPMCLASS(HIGH)` queues, unless a channel may have sent them.

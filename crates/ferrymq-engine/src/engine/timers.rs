@@ -28,6 +28,7 @@ impl Engine {
             self.jobs.due(),
             self.dead_letters.next_tick(),
             self.requests.next_tick(),
+            self.queries.are_running().then_some(Timestamp::ZERO),
             self.redistribution.next_tick(),
             self.forwarding.next_tick(),
         ]
@@ -47,10 +48,10 @@ impl Engine {
         self.queues.pause_purges(is_paused);
     }
 
-    /// Whether gets or browses are part of the way through a queue, and continue with the next tick.
+    /// Whether gets, browses or listings are part of the way through, and continue with the next tick.
     #[must_use]
     pub fn has_paused_walks(&self) -> bool {
-        self.requests.has_paused()
+        self.requests.has_paused() || self.queries.are_running()
     }
 
     pub(super) fn tick(&mut self, step: &mut Step<'_>) {
@@ -72,6 +73,7 @@ impl Engine {
         self.queues.start_overdue_channels(&self.catalog, step);
         self.tick_keys(step);
         self.go_on_walking(step);
+        self.continue_queries(step);
         move_handler!(self).reroute(step);
         self.end_waits(step);
         self.journal.forget_outcomes(step);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Bound::Unbounded;
 
-use ferrymq_types::{QueueName, ReasonCode, Sequence};
+use ferrymq_types::{ObjectId, QueueName, ReasonCode, Sequence};
 
 use super::Queues;
 use super::dead_groups::Known;
@@ -11,6 +11,7 @@ use super::queue::QueueState;
 use crate::api::{DeadQueueStatistics, increment};
 use crate::entry::Entry;
 use crate::limits::DEAD_GROUPS_MAX;
+use crate::work::{Bookmark, Page};
 
 /// Bytes of a topic or a subscription's name in the statistics.
 const TEXT_LENGTH_MAX: usize = 256;
@@ -137,12 +138,19 @@ impl QueueState {
 
 impl Queues {
     /// The totals of the queues that have had dead letters.
-    pub(crate) fn dead_totals(&self) -> BTreeMap<QueueName, DeadQueueStatistics> {
-        let with_dead = self
-            .by_id
-            .values()
-            .filter(|q| !q.deaths.totals.arrivals.is_empty() && q.definition.is_some());
-        let queues = with_dead.map(|q| (q.name.clone(), q.deaths.totals.clone()));
-        queues.collect()
+    pub(crate) fn dead_totals(
+        &self,
+        mark: &mut Bookmark<ObjectId>,
+        found: &mut BTreeMap<QueueName, DeadQueueStatistics>,
+    ) -> bool {
+        Page::new().visit(
+            mark,
+            |rest| self.with_dead(rest),
+            |_, q| {
+                if q.definition.is_some() {
+                    found.insert(q.name.clone(), q.deaths.totals.clone());
+                }
+            },
+        )
     }
 }

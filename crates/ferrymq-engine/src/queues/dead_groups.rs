@@ -17,15 +17,15 @@ use ferrymq_types::{
 
 use super::Queues;
 use super::criteria::Wanted;
-use super::dump::dump_item;
+use super::dump::{MessageBookmark, dump_item};
 use super::queue::QueueState;
-use crate::api::{DeadGroup, DeadGroupPlace, MatchIds, REMOVED_QUEUE, Reply};
+use crate::api::{DeadGroup, DeadGroupPlace, DumpItem, MatchIds, REMOVED_QUEUE};
 use crate::bodies::Bodies;
 use crate::catalog::Catalog;
 use crate::entry::Entry;
 use crate::limits::{DEAD_GROUPS_MAX, SERVICE_ATTEMPTS_MAX};
 use crate::ordered::Ordered;
-use crate::work::{BTreeMap, BTreeSet};
+use crate::work::{BTreeMap, BTreeSet, Bookmark, Page};
 
 /// The cause of a message that was put on a dead-letter queue without a header.
 pub(crate) const HEADERLESS: &str = "no dead-letter header";
@@ -382,45 +382,68 @@ impl Queues {
         subscriber.clone()
     }
 
-    /// A page of the groups of dead messages, queue by queue.
+    /// Lists up to `limit` groups of dead messages, queue by queue. The bookmark has the last group that the caller knows.
     pub(crate) fn dead_groups(
         &self,
-        after: Option<DeadGroupPlace>,
-        limit: u32,
-    ) -> (Position, Reply) {
-        let mut position = Position::ZERO;
-        let mut page = Vec::new();
-        let limit = limit as usize;
-        let first = after.map_or(ObjectId::ZERO, |(queue, _)| queue);
-        for (id, q) in self.by_id.range(first..) {
-            if page.len() >= limit {
-                break;
-            }
-            let Some(dead) = &q.dead else { continue };
-            position = position.max(q.last_change);
-            let after = after.filter(|(queue, _)| queue == id).map(|(_, n)| n);
-            page.extend(dead.behind(after, q).take(limit.saturating_sub(page.len())));
-        }
-        (position, Reply::DeadGroups(page))
+        limit: usize,
+        mark: &mut Bookmark<ObjectId, Option<u32>>,
+        found: &mut Vec<DeadGroup>,
+        position: &mut Position,
+    ) -> bool {
+        Page::new().visit_nested(
+            mark,
+            |rest| self.with_dead(rest),
+            |_, after, _, q| {
+                if let Some(dead) = &q.dead {
+                    *position = q.last_change.max(*position);
+                    found.extend(
+                        dead.behind(*after, q)
+                            .take(limit.saturating_sub(found.len())),
+                    );
+                }
+                found.len() < limit
+            },
+        ) || found.len() >= limit
     }
 
     /// The message with an id that is dead, held, or has failed on its queue. A removed one comes last: it may be the original of an
     /// edited message with the same id.
-    pub(crate) fn find_dead(&self, bodies: &Bodies, id: MessageId) -> (Position, Reply) {
-        let is_removed = |q: &&QueueState| q.name.as_str() == REMOVED_QUEUE;
-        let others = self.by_id.values().filter(|q| !is_removed(q));
-        let found = others
-            .chain(self.by_id.values().filter(is_removed))
-            .find_map(|q| {
-                let failed =
-                    find(q, id).filter(|(_, entry)| q.dead.is_some() || entry.backout_count > 0);
-                let (sequence, entry) = failed.or_else(|| held_back(q, id))?;
-                Some((q.last_change, dump_item(bodies, q, sequence, &entry)?))
-            });
-        match found {
-            Some((position, item)) => (position, Reply::Dump(vec![item])),
-            None => (Position::ZERO, Reply::Dump(Vec::new())),
-        }
+    pub(crate) fn find_dead(
+        &self,
+        bodies: &Bodies,
+        id: MessageId,
+        mark: &mut MessageBookmark,
+        found: &mut Option<DumpItem>,
+        position: &mut Position,
+    ) -> bool {
+        let mut is_final = false;
+        let search =
+            |page: &mut Page, mark: &mut Bookmark<Sequence>, _: &ObjectId, q: &QueueState| {
+                let if_failed = |sequence: Sequence, entry: &Entry| {
+                    let has_failed = !id.is_none() && (q.dead.is_some() || entry.backout_count > 0);
+                    let fits =
+                        entry.message_id == id && (has_failed || q.poison.contains_key(&sequence));
+                    fits.then(|| dump_item(bodies, q, sequence, entry))?
+                };
+                let mut item =
+                    find(q, id).and_then(|(sequence, entry)| if_failed(sequence, &entry));
+                let has_ended = item.is_some()
+                    || page.visit_nested(
+                        mark,
+                        |(from, _)| q.unavailable().range(from),
+                        |_, (), sequence, entry| {
+                            item = if_failed(*sequence, entry);
+                            item.is_none()
+                        },
+                    );
+                if item.is_none() {
+                    return has_ended;
+                }
+                (*found, *position) = (item, q.last_change);
+                is_final = q.name.as_str() != REMOVED_QUEUE;
+                !is_final
+            };
+        Page::new().visit_nested(mark, |rest| self.filled(rest), search) || is_final
     }
 
     /// Whether a message is counted as a dead letter of its queue.
@@ -430,15 +453,25 @@ impl Queues {
     }
 
     /// Expired, poison and removed messages are retried only from a queue that the operator names.
-    pub(crate) fn retry_sources(&self, catalog: &Catalog) -> Vec<QueueName> {
-        let with_dead = self.by_id.values().filter(|q| q.dead.is_some());
-        with_dead
-            .filter_map(|q| q.definition.as_deref())
-            .filter(|d| {
-                catalog.keeps_failed(d) && !matches!(d.usage, Usage::Expiry | Usage::Poison)
-            })
-            .map(|d| d.base.name.clone())
-            .collect()
+    pub(crate) fn retry_sources(
+        &self,
+        catalog: &Catalog,
+        mark: &mut Bookmark<ObjectId>,
+        found: &mut Vec<QueueName>,
+    ) -> bool {
+        Page::new().visit(
+            mark,
+            |rest| self.with_dead(rest),
+            |_, q| {
+                if let Some(d) = q.definition()
+                    && q.dead.is_some()
+                    && catalog.keeps_failed(d)
+                    && !matches!(d.usage, Usage::Expiry | Usage::Poison)
+                {
+                    found.push(d.base.name.clone());
+                }
+            },
+        )
     }
 }
 
@@ -451,17 +484,8 @@ fn find(queue: &QueueState, id: MessageId) -> Option<(Sequence, Entry)> {
         message_id: Some(id),
         ..MatchIds::default()
     });
-    let available = queue
-        .find(&wanted, None, &BTreeSet::new())
-        .and_then(|key| Some((key.sequence, queue.available(key)?)));
-    available.or_else(|| queue.find_held(id))
-}
-
-fn held_back(queue: &QueueState, id: MessageId) -> Option<(Sequence, Entry)> {
-    queue.poison.keys().find_map(|sequence| {
-        let entry = queue.entry(*sequence)?;
-        (entry.message_id == id).then_some((*sequence, entry))
-    })
+    let key = queue.find(&wanted, None, &BTreeSet::new())?;
+    Some((key.sequence, queue.available(key)?))
 }
 
 #[cfg(test)]

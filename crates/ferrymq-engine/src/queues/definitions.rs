@@ -131,6 +131,7 @@ impl Queues {
             state.reorder();
         }
         state.count_headerless(catalog.qmgr().usage_of(definition) == Usage::DeadLetter);
+        self.occupancy.note_dead(state);
         if state.keeps_expired != keeps_expired {
             state.keeps_expired = keeps_expired;
             for (at, sequence) in state.expiring() {
@@ -207,6 +208,7 @@ impl Queues {
     ) -> Option<Position> {
         self.unserved.remove(&id);
         let gone = self.by_id.remove(&id)?;
+        self.occupancy.forget(&gone);
         gone.row_written
             .then(|| journal.write(step, vec![Change::DeleteQueue { queue: id }]))
     }

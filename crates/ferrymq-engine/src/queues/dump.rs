@@ -1,6 +1,6 @@
 //! Messages as operators and backups list them.
 
-use std::ops::Bound::{Excluded, Unbounded};
+use std::ops::Bound::Excluded;
 use std::sync::Arc;
 
 use ferrymq_objects::{DefinitionType, NonPersistentClass};
@@ -8,38 +8,39 @@ use ferrymq_types::{Message, MessageRow, ObjectId, Position, Sequence};
 
 use super::Queues;
 use super::queue::QueueState;
-use crate::api::{DumpItem, Reply, State};
+use crate::api::{DumpItem, State};
 use crate::bodies::Bodies;
 use crate::entry::{Entry, row_of};
+use crate::work::{Bookmark, Page};
+
+/// Where a pass over the messages of all queues continues.
+pub(crate) type MessageBookmark = Bookmark<ObjectId, Bookmark<Sequence>>;
 
 impl Queues {
-    /// A page of all messages that are committed, also of queues that no definition knows.
+    /// Lists up to `limit` committed messages, also of queues that no definition knows.
     pub(crate) fn dump(
         &self,
         bodies: &Bodies,
-        after: Option<(ObjectId, Sequence)>,
-        limit: u32,
-    ) -> (Position, Reply) {
-        let mut position = Position::ZERO;
-        let mut items = Vec::new();
-        let first = after.map_or(ObjectId::ZERO, |(queue, _)| queue);
-        'all: for (id, q) in self.by_id.range(first..) {
-            position = position.max(q.last_change);
-            let from = match after {
-                Some((queue, sequence)) if queue == *id => Excluded(sequence),
-                Some(_) | None => Unbounded,
-            };
-            for (sequence, entry) in q.entries(from) {
-                let Some(item) = dump_item(bodies, q, sequence, &entry) else {
-                    continue;
-                };
-                if items.len() >= limit as usize {
-                    break 'all;
-                }
-                items.push(item);
-            }
-        }
-        (position, Reply::Dump(items))
+        limit: usize,
+        mark: &mut MessageBookmark,
+        items: &mut Vec<DumpItem>,
+        position: &mut Position,
+    ) -> bool {
+        let add = |page: &mut Page, mark: &mut Bookmark<Sequence>, _: &ObjectId, q: &QueueState| {
+            // Also of an empty queue: the removal of its last message may not be durable yet.
+            *position = q.last_change.max(*position);
+            page.visit_nested(
+                mark,
+                |(from, _)| q.entries(from),
+                |_, (), sequence, entry| {
+                    items.extend(dump_item(bodies, q, *sequence, &entry));
+                    items.len() < limit
+                },
+            )
+        };
+        limit == 0
+            || Page::with_extra(limit).visit_nested(mark, |rest| self.by_id.range(rest), add)
+            || items.len() >= limit
     }
 
     /// A message that was on the disk when it was asked for, and is in memory again by now.

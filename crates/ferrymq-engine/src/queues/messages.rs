@@ -122,7 +122,9 @@ impl Queues {
         }
         q.insert(sequence, entry);
         self.demoted_bytes = self.demoted_bytes.saturating_add(entry.demoted_bytes());
-        Some(q.add_dead(sequence, &entry, known))
+        let is_dead = q.add_dead(sequence, &entry, known);
+        self.occupancy.add(q, 1);
+        Some(is_dead)
     }
 
     /// Makes a message available as of `position`. `triggers` says whether that may start a channel.
@@ -195,6 +197,7 @@ impl Queues {
     ) -> Option<Entry> {
         let q = self.by_id.get_mut(&queue)?;
         let entry = q.remove(sequence)?;
+        self.occupancy.remove(q);
         self.demoted_bytes = self.demoted_bytes.saturating_sub(entry.demoted_bytes());
         let is_marked = q.marks.is_some();
         let was_stalled = entry.state != State::Locked && q.stalled() > 0;

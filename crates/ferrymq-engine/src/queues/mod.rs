@@ -24,6 +24,7 @@ mod listing;
 mod loop_guard;
 mod marks;
 mod messages;
+mod occupancy;
 mod performance;
 mod policy;
 mod proposal;
@@ -48,12 +49,13 @@ use crate::work::{BTreeMap, BTreeSet, VecDeque};
 use facts::Arrival;
 use keys::KeyWork;
 use marks::Lapses;
+use occupancy::Occupancy;
 use purges::Purges;
 
 pub(crate) use criteria::{Reach, Wanted};
 pub(crate) use dead_groups::{Attended, Attention, HEADERLESS, Known};
 pub(crate) use definitions::Undefined;
-pub(crate) use dump::dump_item;
+pub(crate) use dump::{MessageBookmark, dump_item};
 pub(crate) use facts::Woken;
 pub(crate) use held::{EXPIRED, Failed, Leaving};
 pub(crate) use keys::{Holder, KeyScan, Style};
@@ -70,6 +72,7 @@ pub(crate) use trigger::{Cause, ChannelCause, Fired};
 #[derive(Debug, Default)]
 pub(crate) struct Queues {
     by_id: BTreeMap<ObjectId, QueueState>,
+    occupancy: Occupancy,
     /// Those of them whose definitions are gone.
     unserved: BTreeSet<ObjectId>,
     /// Dynamic queues that are deleted and of which somebody has messages in hand, unless they are being purged.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ferrymq_objects::{DeliveryOrder, ExpiryAction, QueueManager, Redelivery, Usage};
-use ferrymq_types::{MessageRow, QueueName, Subscriber, Timestamp};
+use ferrymq_types::{MessageRow, ObjectId, QueueName, Subscriber, Timestamp};
 
 use super::Queues;
 use super::policy::policy_of_deleted;
@@ -11,14 +11,17 @@ use super::queue::QueueState;
 use crate::api::{REMOVED_QUEUE, State};
 use crate::catalog::Catalog;
 use crate::entry::Entry;
+use crate::work::{Bookmark, Page};
 
 impl Queues {
-    /// The queues with messages that `proposed` may treat differently, and their depths. Those with dead letters come first.
+    /// The queues with messages that `proposed` may treat differently, and their depths. Those with dead letters are listed apart.
     pub(crate) fn affected_by(
         &self,
         catalog: &Catalog,
         proposed: &QueueManager,
-    ) -> Vec<(QueueName, u64)> {
+        mark: &mut Bookmark<ObjectId>,
+        [with_dead, others]: &mut [Vec<(QueueName, u64)>; 2],
+    ) -> bool {
         let rules_differ = proposed.dead_letter_rules != catalog.qmgr().dead_letter_rules;
         let policies_differ = proposed.redelivery != catalog.qmgr().redelivery;
         let retention_differs =
@@ -30,7 +33,7 @@ impl Queues {
                 // The overflow group has several origins.
                 Err(_) => true,
             };
-        let is_affected = |q: &&QueueState| {
+        let is_affected = |q: &QueueState| {
             let Some(definition) = q.definition() else {
                 return false;
             };
@@ -42,16 +45,23 @@ impl Queues {
                             .any(|(origin, _, subscriber, _)| retention_differs(origin, subscriber))
                     })
             };
-            q.depth() > 0
-                && q.name().as_str() != REMOVED_QUEUE
+            q.name().as_str() != REMOVED_QUEUE
                 && (rules_differ && q.dead().is_some() || policies_differ && by_policy())
         };
-        let mut affected: Vec<&QueueState> = self.by_id.values().filter(is_affected).collect();
-        affected.sort_by_key(|q| q.dead().is_none());
-        affected
-            .into_iter()
-            .map(|q| (q.name().clone(), q.depth()))
-            .collect()
+        Page::new().visit(
+            mark,
+            |rest| self.filled(rest),
+            |_, q| {
+                if is_affected(q) {
+                    let list = if q.dead().is_some() {
+                        &mut *with_dead
+                    } else {
+                        &mut *others
+                    };
+                    list.push((q.name().clone(), q.depth()));
+                }
+            },
+        )
     }
 
     /// As [`Queues::kept_for`], under proposed policies.

@@ -4,8 +4,7 @@ use std::ops::Bound;
 
 use ferrymq_objects::{DeliverySequence, LocalQueue, Redelivery};
 use ferrymq_types::{
-    Change, ChannelName, MessageId, ObjectId, Position, Priority, QueueName, Sequence, Subscriber,
-    Timestamp,
+    Change, ChannelName, ObjectId, Position, Priority, QueueName, Sequence, Subscriber, Timestamp,
 };
 
 use super::criteria::Wanted;
@@ -627,13 +626,6 @@ impl QueueState {
             Some(barrier) => found.filter(|key| *key < barrier),
             None => found,
         }
-    }
-
-    /// The first message with an id of those that not everybody may get.
-    pub(super) fn find_held(&self, id: MessageId) -> Option<(Sequence, Entry)> {
-        let mut held = self.held.iter();
-        let found = held.find(|(_, entry)| entry.message_id == id)?;
-        Some((found.0, *found.1))
     }
 
     pub(super) fn find_resting(

@@ -86,6 +86,7 @@ impl Queues {
         for queue in self.by_id.values_mut() {
             queue.recovered();
             queue.reset_dead_arrivals();
+            self.occupancy.add(queue, queue.depth());
             queue.arm_trigger();
             // Made anew with the messages that are there.
             queue.performance = None;

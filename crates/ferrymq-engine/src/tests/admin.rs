@@ -7,9 +7,7 @@ use ferrymq_types::{AccountReason, ObjectId, ReasonCode, Sequence};
 use super::harness::{
     C1, C2, SAME_HASH, World, definitions, get, local, put, put_np, queue_name, unit,
 };
-use crate::{
-    ClientReply, ClientRequest, Closing, DumpItem, Get, Put, QueueStatistics, Reply, Request,
-};
+use crate::{Closing, DumpItem, Get, Put, QueueStatistics, Reply, Request};
 
 fn statistics(w: &mut World, queue: &str) -> QueueStatistics {
     match w
@@ -235,7 +233,7 @@ fn a_channel_that_ran_is_known_after_a_restart_unless_it_ended_or_was_stopped() 
 #[test]
 fn statistics_are_found_by_prefix_and_in_pages() {
     let named = ["a-b", "a_b", "a:b", "a-b.c", "a.b", SAME_HASH[0]];
-    let numbered = (0..crate::limits::STATISTICS_PAGE).map(|n| format!("N{n}.Q"));
+    let numbered = (0..2 * crate::work::Page::ENTRIES).map(|n| format!("N{n}.Q"));
     let mut qmgr = definitions();
     for (id, name) in (200..).zip(numbered.chain(named.map(String::from))) {
         let queue = ferrymq_objects::Queue::Local(local(id, &name));
@@ -258,8 +256,7 @@ fn statistics_are_found_by_prefix_and_in_pages() {
         adapted.mq_name(),
     ] {
         let beginning = text.to_owned();
-        let Ok(Reply::Queues(found)) = w.answer(C1, Request::QueueStatistics { beginning }).1
-        else {
+        let Ok(Reply::Queues(found)) = w.query(Request::QueueStatistics { beginning }) else {
             panic!("{text}");
         };
         let wanted = all
@@ -268,21 +265,10 @@ fn statistics_are_found_by_prefix_and_in_pages() {
         assert!(found.keys().eq(wanted), "{text}");
     }
     w.is_checked = false;
-    for beginning in (0..crate::limits::STATISTICS_PAGE).map(|n| format!("N{n}.")) {
+    for beginning in (0..2 * crate::work::Page::ENTRIES).map(|n| format!("N{n}.")) {
         let found = w.answer(C1, Request::QueueStatistics { beginning }).1;
         assert!(matches!(found, Ok(Reply::Queues(it)) if it.len() == 1));
     }
-    let mut page = |first| match w
-        .answer(C1, Request::Client(ClientRequest::StatisticsPage(first)))
-        .1
-    {
-        Ok(Reply::Client(ClientReply::StatisticsPage(page, next))) => (page, next),
-        other => panic!("{other:?}"),
-    };
-    let (first, next) = page(None);
-    let (second, end) = page(next);
-    assert!(first.keys().chain(second.keys()).eq(&all));
-    assert_eq!(end, None);
 }
 
 #[test]

@@ -665,6 +665,11 @@ impl World {
             0,
             "messages are conserved"
         );
+        let filled = e.queues().filled((Bound::Unbounded, Bound::Unbounded));
+        assert_eq!(
+            filled.map(|(_, q)| q.depth()).sum::<u64>(),
+            e.message_count()
+        );
         // Also when only some definitions changed.
         for queue in e.queue_manager().queues.values() {
             if let Queue::Local(definition) = queue {

@@ -42,6 +42,7 @@ mod private_queues;
 mod purge;
 mod put;
 mod put_tokens;
+mod queries;
 mod queue;
 mod random;
 mod read_ahead;

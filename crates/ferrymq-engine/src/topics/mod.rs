@@ -27,10 +27,10 @@ use ferrymq_types::{
     Timestamp,
 };
 
-use crate::api::{ConnectionId, HandleId, PublisherStatus, Reply, SubscriptionStatus, TopicStatus};
+use crate::api::{ConnectionId, HandleId, PublisherStatus, SubscriptionStatus, TopicStatus};
 use crate::catalog::Catalog;
 use crate::queues::Queues;
-use crate::work::{BTreeMap, BTreeSet};
+use crate::work::{BTreeMap, BTreeSet, Bookmark, Page};
 use matching::Matcher;
 use promises::Promises;
 use retained::Retained;
@@ -84,6 +84,14 @@ pub(crate) struct Topics {
     remembered: Vec<SubscriptionRow>,
 }
 
+/// Where [`Topics::topic_status`] continues.
+#[derive(Debug, Default)]
+pub(crate) struct TopicBookmark {
+    subscriptions: Bookmark<u64>,
+    handles: Bookmark<(ConnectionId, HandleId)>,
+    retained: Bookmark<Box<str>>,
+}
+
 impl Topics {
     pub(crate) fn new(qmgr: &QueueManager) -> Self {
         Self {
@@ -105,11 +113,18 @@ impl Topics {
         }
     }
 
-    pub(crate) fn topic_status(&self, queues: &Queues) -> (Position, Reply) {
-        let mut position = Position::ZERO;
-        let mut status = TopicStatus::default();
-        for (_, s) in self.subscriptions() {
-            position = position.max(s.position);
+    pub(crate) fn topic_status(
+        &self,
+        queues: &Queues,
+        mark: &mut TopicBookmark,
+        status: &mut TopicStatus,
+        position: &mut Position,
+    ) -> bool {
+        let add_subscription = |_: &u64, s: &Subscription| {
+            if s.has_ended() {
+                return;
+            }
+            *position = s.position.max(*position);
             status.subscriptions.push(SubscriptionStatus {
                 definition: s.definition.clone(),
                 is_administrative: match s.origin {
@@ -126,8 +141,8 @@ impl Topics {
                 resumed: s.resumed,
                 created: s.created,
             });
-        }
-        for ((connection, _), handle) in &self.handles {
+        };
+        let add_publisher = |(connection, _): &(ConnectionId, HandleId), handle: &TopicHandle| {
             if let TopicHandle::Publisher(publisher) = handle {
                 status.publishers.push(PublisherStatus {
                     topic: publisher.to.topic.to_string(),
@@ -136,9 +151,17 @@ impl Topics {
                     last: publisher.last,
                 });
             }
-        }
-        status.retained = self.retained_topics(queues).map(str::to_owned).collect();
-        (position, Reply::Topics(Box::new(status)))
+        };
+        let mut page = Page::new();
+        page.visit(
+            &mut mark.subscriptions,
+            |rest| self.subscriptions.range(rest),
+            add_subscription,
+        ) && page.visit(
+            &mut mark.handles,
+            |rest| self.handles.range(rest),
+            add_publisher,
+        ) && self.list_retained_topics(queues, &mut page, &mut mark.retained, &mut status.retained)
     }
 
     /// The attributes that a topic has or inherits.

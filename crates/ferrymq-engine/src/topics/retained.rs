@@ -20,7 +20,7 @@ use crate::bodies::Bodies;
 use crate::catalog::Catalog;
 use crate::entry::Entry;
 use crate::queues::Queues;
-use crate::work::{BTreeMap, BTreeSet, VecDeque};
+use crate::work::{BTreeMap, BTreeSet, Bookmark, Page, VecDeque};
 
 /// Whether a retained publication was published as a persistent message.
 pub(crate) const PERSISTENCE_PROPERTY: &str = "mqps.Persistent";
@@ -211,6 +211,21 @@ impl Topics {
         let all = self.retained.topics.iter();
         all.filter(|(_, kept)| kept.entry(queues).is_some())
             .map(|(topic, _)| &**topic)
+    }
+
+    /// The same, a page at a time.
+    pub(super) fn list_retained_topics(
+        &self,
+        queues: &Queues,
+        page: &mut Page,
+        mark: &mut Bookmark<Box<str>>,
+        found: &mut Vec<String>,
+    ) -> bool {
+        page.visit(
+            mark,
+            |rest| self.retained.topics.range(rest),
+            |topic, kept| found.extend(kept.entry(queues).map(|_| topic.to_string())),
+        )
     }
 
     /// Whether a subscription with these terms would get the retained publication of a cluster topic.

@@ -9,6 +9,7 @@ use super::Transactions;
 use super::unit::UnitOfWork;
 use crate::catalog::Catalog;
 use crate::connections::Connections;
+use crate::work::{Bookmark, Page};
 
 /// Looks that find nothing new before a unit of work is backed out.
 const LOOKS: u32 = 10;
@@ -46,7 +47,7 @@ impl Transactions {
         (!self.units.is_empty()).then_some(self.units_seen)
     }
 
-    /// The units of work of applications that have been idle for too long, if a check is due.
+    /// The units of work of applications that have been idle for too long, if a check is due. It stays due until its last page.
     pub(crate) fn find_idle(
         &mut self,
         catalog: &Catalog,
@@ -60,11 +61,19 @@ impl Transactions {
             return Vec::new();
         }
         let pause = idle_max.checked_div(LOOKS).unwrap_or(idle_max);
-        self.units_seen = now.saturating_add(pause);
-        self.units
-            .iter_mut()
-            .filter(|(_, unit)| connections.application(unit.connection).is_some())
-            .filter_map(|(id, unit)| unit.is_idle().then_some(*id))
-            .collect()
+        let mut idle = Vec::new();
+        let units = &mut self.units;
+        if Page::new().visit(
+            &mut self.next_seen,
+            |rest| units.range_mut(rest),
+            |id, unit| {
+                if connections.application(unit.connection).is_some() && unit.is_idle() {
+                    idle.push(*id);
+                }
+            },
+        ) {
+            (self.units_seen, self.next_seen) = (now.saturating_add(pause), Bookmark::default());
+        }
+        idle
     }
 }

@@ -22,7 +22,7 @@ use crate::connections::GroupMove;
 use crate::journal::{Journal, Note};
 use crate::limits::DELIVERY_NOTE_DELAY;
 use crate::queues::Queues;
-use crate::work::{BTreeMap, BTreeSet, VecDeque};
+use crate::work::{BTreeMap, BTreeSet, Bookmark, Page, VecDeque};
 use unit::{LockedMessage, UnitOfWork, bytes_of_gets, properties_of};
 
 pub(crate) use isolation::{DELIVERED_MARK, Seen, blame, evidence_of};
@@ -41,6 +41,7 @@ pub(crate) struct Transactions {
     retaining: BTreeSet<UnitOfWorkId>,
     /// When units of work are looked at next, and those that took too long, as long as their connection is there.
     units_seen: Timestamp,
+    next_seen: Bookmark<UnitOfWorkId>,
     timed_out: BTreeSet<(ConnectionId, UnitOfWorkId)>,
     /// Deliveries that are to be journaled if they last (rule U14).
     notes: VecDeque<(Timestamp, ObjectId, Sequence)>,
@@ -112,15 +113,21 @@ impl Transactions {
         self.timed_out.insert((connection, id));
     }
 
-    /// The puts and the gets in each connection's units of work.
-    pub(crate) fn uncommitted(&self) -> BTreeMap<ConnectionId, (u64, u64)> {
-        let mut counts = BTreeMap::<_, (u64, u64)>::new();
-        for unit in self.units.values() {
-            let (puts, gets) = counts.entry(unit.connection).or_default();
-            *puts = puts.saturating_add(unit.puts.len() as u64);
-            *gets = gets.saturating_add(unit.gets.len() as u64);
-        }
-        counts
+    /// Adds up the puts and the gets in each connection's units of work.
+    pub(crate) fn uncommitted(
+        &self,
+        mark: &mut Bookmark<UnitOfWorkId>,
+        counts: &mut BTreeMap<ConnectionId, (u64, u64)>,
+    ) -> bool {
+        Page::new().visit(
+            mark,
+            |rest| self.units.range(rest),
+            |_, unit| {
+                let (puts, gets) = counts.entry(unit.connection).or_default();
+                *puts = puts.saturating_add(unit.puts.len() as u64);
+                *gets = gets.saturating_add(unit.gets.len() as u64);
+            },
+        )
     }
 
     /// The connections that have locked messages.

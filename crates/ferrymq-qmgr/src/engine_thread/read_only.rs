@@ -13,7 +13,7 @@ pub(super) fn is_read_only(request: &Request) -> bool {
         | Request::QueueStatistics { .. }
         | Request::Client(
             ClientRequest::StatisticsOf(_)
-            | ClientRequest::StatisticsPage(_)
+            | ClientRequest::Uncommitted
             | ClientRequest::FindDynamic(_),
         )
         | Request::Dump { .. }

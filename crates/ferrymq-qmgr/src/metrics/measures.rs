@@ -4,10 +4,7 @@
 use std::collections::BTreeMap;
 
 use ferrymq_deadletter::{Alert, fits};
-use ferrymq_engine::{
-    ClientReply, ClientRequest, DeadLetterStatistics, Failure, QueueStatistics, RaisedAlert, Reply,
-    Request,
-};
+use ferrymq_engine::{DeadLetterStatistics, Failure, QueueStatistics, RaisedAlert, Reply, Request};
 use ferrymq_metadata::Role;
 use ferrymq_objects::Usage;
 use ferrymq_types::{JobState, QueueName, ReasonCode, Timestamp};
@@ -310,23 +307,13 @@ async fn of_queue_manager(
     })
 }
 
-/// Asks for a page at a time, so that the engine serves applications in between.
 async fn queue_statistics(
     connection: &Connection,
 ) -> Result<BTreeMap<QueueName, QueueStatistics>, Failure> {
-    let (mut queues, mut first) = (BTreeMap::new(), None);
-    loop {
-        let request = Request::Client(ClientRequest::StatisticsPage(first));
-        let Reply::Client(ClientReply::StatisticsPage(page, next)) =
-            in_time(connection.ask(request)).await?
-        else {
-            return Err(unexpected());
-        };
-        queues.extend(page);
-        if next.is_none() {
-            return Ok(queues);
-        }
-        first = next;
+    let beginning = String::new();
+    match in_time(connection.ask(Request::QueueStatistics { beginning })).await? {
+        Reply::Queues(queues) => Ok(queues),
+        _ => Err(unexpected()),
     }
 }
 

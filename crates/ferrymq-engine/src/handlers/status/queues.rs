@@ -3,14 +3,13 @@
 use std::collections::BTreeMap;
 use std::ops::Bound::{Included, Unbounded};
 
-use ferrymq_objects::Queue;
+use ferrymq_objects::{LocalQueue, Queue};
 use ferrymq_types::{ObjectId, Position, QueueName};
 
 use super::StatusHandler;
-use crate::api::{ClientReply, QueueStatistics, Reply};
-use crate::limits::STATISTICS_PAGE;
+use crate::api::{QueueStatistics, Reply};
 use crate::queues::QueueState;
-use crate::work::counted;
+use crate::work::{BTreeSet, Bookmark, Page, Rest, counted};
 
 /// The start that the MQ names of all queues with this beginning share. Definitions are ordered by MQ name.
 fn stem_of(beginning: &str) -> String {
@@ -20,81 +19,104 @@ fn stem_of(beginning: &str) -> String {
 }
 
 impl StatusHandler<'_> {
-    pub(crate) fn statistics_by_prefix(&self, beginning: &str) -> (Position, Reply) {
+    /// The last page reads the `refilled` queues again. So a message that moves meanwhile cannot make all queues look empty, which the
+    /// deletion of a queue manager relies on.
+    pub(crate) fn statistics_by_prefix(
+        &self,
+        beginning: &str,
+        refilled: &BTreeSet<ObjectId>,
+        mark: &mut Bookmark<QueueName>,
+        found: &mut BTreeMap<QueueName, QueueStatistics>,
+        position: &mut Position,
+    ) -> bool {
         let (stem, whole) = (stem_of(beginning), QueueName::mq_form(beginning));
-        let wanted = self
-            .definitions_from(QueueName::new(&stem).ok())
-            .take_while(|q| q.base().name.mq_name().starts_with(&stem))
-            .filter(|q| {
-                let name = &q.base().name;
-                name.as_str().starts_with(beginning) || name.mq_name() == whole
-            });
-        let (position, queues) = self.statistics(wanted);
-        (position, Reply::Queues(queues))
+        let definitions = |(mut from, to): Rest<QueueName>| {
+            if from == Unbounded {
+                from = QueueName::new(&stem).map_or(Unbounded, Included);
+            }
+            counted(self.catalog.qmgr().queues.range::<_, QueueName>((from, to)))
+                .take_while(|(name, _)| name.mq_name().starts_with(&stem))
+        };
+        let mut add = |id: ObjectId| {
+            if let Some(q) = self.served(id)
+                && (q.name().as_str().starts_with(beginning) || q.name().mq_name() == whole)
+            {
+                *position = q.last_change().max(*position);
+                found.extend([self.statistics(q)]);
+            }
+        };
+        let has_ended = Page::new().visit(mark, definitions, |_, queue| {
+            if let Queue::Local(local) = queue {
+                add(local.base.id);
+            }
+        });
+        if has_ended {
+            refilled.iter().copied().for_each(add);
+        }
+        has_ended
     }
 
     pub(crate) fn statistics_of(&self, name: &QueueName) -> (Position, Reply) {
-        let (position, queues) = self.statistics(self.catalog.qmgr().queues.get(name));
-        (position, Reply::Queues(queues))
-    }
-
-    pub(crate) fn statistics_page(&self, first: Option<QueueName>) -> (Position, Reply) {
-        let mut rest = self.definitions_from(first);
-        let (position, queues) = self.statistics(rest.by_ref().take(STATISTICS_PAGE));
-        let next = rest.next().map(|q| q.base().name.clone());
+        let local = self
+            .catalog
+            .qmgr()
+            .queues
+            .get(name)
+            .filter(|q| matches!(q, Queue::Local(_)));
+        let found = local.and_then(|q| self.served(q.base().id));
+        let queues = BTreeMap::from_iter(found.map(|q| self.statistics(q)));
         (
-            position,
-            Reply::Client(ClientReply::StatisticsPage(queues, next)),
+            found.map_or(Position::ZERO, QueueState::last_change),
+            Reply::Queues(queues),
         )
     }
 
     /// Every dynamic queue that is served, by name.
-    pub(crate) fn dynamic_queues(&self) -> (Position, Reply) {
-        self.dynamic_definitions(self.catalog.all_dynamic().map(|(id, _)| *id))
+    pub(crate) fn dynamic_queues(
+        &self,
+        mark: &mut Bookmark<ObjectId>,
+        found: &mut BTreeMap<QueueName, LocalQueue>,
+        position: &mut Position,
+    ) -> bool {
+        Page::new().visit(
+            mark,
+            |rest| self.catalog.dynamic_in(rest),
+            |id, _| self.add_dynamic(*id, found, position),
+        )
     }
 
     pub(crate) fn find_dynamic(&self, names: &[QueueName]) -> (Position, Reply) {
-        let found = names
+        let (mut position, mut found) = (Position::ZERO, BTreeMap::new());
+        for queue in names
             .iter()
-            .filter_map(|name| self.catalog.qmgr().queues.get(name));
-        self.dynamic_definitions(found.map(|q| q.base().id))
+            .filter_map(|name| self.catalog.qmgr().queues.get(name))
+        {
+            self.add_dynamic(queue.base().id, &mut found, &mut position);
+        }
+        (position, Reply::DynamicQueues(found))
     }
 
-    fn dynamic_definitions(&self, ids: impl Iterator<Item = ObjectId>) -> (Position, Reply) {
-        let (mut position, mut queues) = (Position::ZERO, BTreeMap::new());
-        for id in ids {
-            if let (Some(dynamic), Some(q)) = (self.catalog.dynamic(id), self.served(id)) {
-                position = position.max(q.last_change());
-                let name = dynamic.definition.base.name.clone();
-                queues.insert(name, dynamic.definition.clone());
-            }
+    fn add_dynamic(
+        &self,
+        id: ObjectId,
+        found: &mut BTreeMap<QueueName, LocalQueue>,
+        position: &mut Position,
+    ) {
+        if let (Some(dynamic), Some(q)) = (self.catalog.dynamic(id), self.served(id)) {
+            *position = q.last_change().max(*position);
+            found.insert(
+                dynamic.definition.base.name.clone(),
+                dynamic.definition.clone(),
+            );
         }
-        (position, Reply::DynamicQueues(queues))
     }
 
     fn served(&self, id: ObjectId) -> Option<&QueueState> {
         self.queues.get(id).filter(|q| q.definition().is_some())
     }
 
-    fn definitions_from(&self, first: Option<QueueName>) -> impl Iterator<Item = &Queue> {
-        let names = (first.map_or(Unbounded, Included), Unbounded);
-        counted(self.catalog.qmgr().queues.range::<_, QueueName>(names))
-            .map(|(_, queue)| queue)
-            .fuse()
-    }
-
-    fn statistics<'q>(
-        &self,
-        wanted: impl IntoIterator<Item = &'q Queue>,
-    ) -> (Position, BTreeMap<QueueName, QueueStatistics>) {
-        let mut position = Position::ZERO;
-        let local = wanted.into_iter().filter(|q| matches!(q, Queue::Local(_)));
-        let queues = local.filter_map(|q| self.served(q.base().id)).map(|q| {
-            position = position.max(q.last_change());
-            let putters = self.transactions.putters(q.id());
-            (q.name().clone(), q.statistics(self.catalog, putters))
-        });
-        let queues = queues.collect();
-        (position, queues)
+    fn statistics(&self, q: &QueueState) -> (QueueName, QueueStatistics) {
+        let putters = self.transactions.putters(q.id());
+        (q.name().clone(), q.statistics(self.catalog, putters))
     }
 }
