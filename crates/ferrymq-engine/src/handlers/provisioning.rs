@@ -167,11 +167,7 @@ impl ProvisioningHandler<'_> {
         if qmgr.queues.contains_key(name) || qmgr.former_target(name).is_some() {
             return Ok(());
         }
-        let used = self
-            .queues
-            .iter()
-            .find_map(|q| qmgr.hashed_target(name, q.subscriber()?));
-        if let Some(used) = used {
+        if let Some(used) = self.queues.hashed_target(qmgr, name) {
             let text = format!("the subscription keeps its queue {used}; use that name");
             return Err(Failure::of(ReasonCode::UNKNOWN_OBJECT_NAME, name).explained(&text));
         }

@@ -121,6 +121,7 @@ impl Queues {
             self.unserved.remove(&id);
             state.definition = Some(Box::new(definition.clone()));
             state.resolve_policy(catalog.qmgr());
+            self.targets.file(catalog.qmgr(), state);
             let attended = attended();
             attendance_changed = state.attended != attended;
             state.attended = attended;
@@ -165,6 +166,7 @@ impl Queues {
             q.attended = attended(definition);
             let was_strict = q.is_strict();
             q.resolve_policy(catalog.qmgr());
+            self.targets.file(catalog.qmgr(), q);
             if was_strict && !q.is_strict() {
                 self.released.insert(*id);
             }
@@ -209,6 +211,7 @@ impl Queues {
         self.unserved.remove(&id);
         let gone = self.by_id.remove(&id)?;
         self.occupancy.forget(&gone);
+        self.targets.forget(id);
         gone.row_written
             .then(|| journal.write(step, vec![Change::DeleteQueue { queue: id }]))
     }

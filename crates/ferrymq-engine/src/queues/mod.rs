@@ -38,6 +38,7 @@ mod selector_index;
 mod statistics;
 mod subscription_policy;
 mod suspects;
+mod targets;
 mod trigger;
 mod waiters;
 
@@ -51,6 +52,7 @@ use keys::KeyWork;
 use marks::Lapses;
 use occupancy::Occupancy;
 use purges::Purges;
+use targets::Targets;
 
 pub(crate) use criteria::{Reach, Wanted};
 pub(crate) use dead_groups::{Attended, Attention, HEADERLESS, Known};
@@ -73,6 +75,7 @@ pub(crate) use trigger::{Cause, ChannelCause, Fired};
 pub(crate) struct Queues {
     by_id: BTreeMap<ObjectId, QueueState>,
     occupancy: Occupancy,
+    targets: Targets,
     /// Those of them whose definitions are gone.
     unserved: BTreeSet<ObjectId>,
     /// Dynamic queues that are deleted and of which somebody has messages in hand, unless they are being purged.

@@ -115,22 +115,6 @@ impl Queues {
         }
     }
 
-    /// The use of `name`, if the failed or expired messages of an existing queue or subscription go there.
-    pub(crate) fn usage_of_target(&self, catalog: &Catalog, name: &QueueName) -> Option<Usage> {
-        let qmgr = catalog.qmgr();
-        let mut sources = self.iter().filter(|q| !self.is_last(catalog, q.id()));
-        let Some(origin) = name.poison_origin() else {
-            return sources.find_map(|q| q.redelivery()?.usage_of_target(name.as_str()));
-        };
-        let exists = sources.any(|q| match q.subscriber() {
-            Some(subscriber) => qmgr
-                .subscription_poison_queue(subscriber)
-                .is_some_and(|it| it.as_str() == name.as_str()),
-            None => q.name().as_str() == origin,
-        });
-        exists.then_some(Usage::Poison)
-    }
-
     /// Whether a message whose time has passed failed before, where somebody said what becomes of such: then it is dead, not expired.
     pub(crate) fn expires_as_failed(
         &self,

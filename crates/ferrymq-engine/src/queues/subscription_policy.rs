@@ -9,12 +9,6 @@ use crate::catalog::Catalog;
 use crate::journal::Note;
 
 impl QueueState {
-    /// Makes this the managed queue of a subscription.
-    pub(crate) fn set_subscription(&mut self, qmgr: &QueueManager, subscriber: Subscriber) {
-        self.subscription = Some(Box::new(subscriber));
-        self.resolve_policy(qmgr);
-    }
-
     pub(crate) fn subscriber(&self) -> Option<&Subscriber> {
         self.subscription.as_deref()
     }
@@ -37,6 +31,20 @@ impl QueueState {
 }
 
 impl Queues {
+    /// Makes `id` the managed queue of a subscription.
+    pub(crate) fn set_subscription(
+        &mut self,
+        qmgr: &QueueManager,
+        id: ObjectId,
+        subscriber: Subscriber,
+    ) {
+        if let Some(q) = self.by_id.get_mut(&id) {
+            q.subscription = Some(Box::new(subscriber));
+            q.resolve_policy(qmgr);
+            self.targets.file(qmgr, q);
+        }
+    }
+
     /// Adds the subscription to each log entry that names a managed queue.
     pub(crate) fn label_notes(&self, catalog: &Catalog, notes: &mut [Note]) {
         let mut last: Option<&QueueState> = None;

@@ -365,11 +365,9 @@ impl Topics {
         let Some(subscription) = self.subscription(number) else {
             return;
         };
-        let queue: Option<ObjectId> = subscription.managed.as_ref().map(|(queue, _)| *queue);
-        let Some(q) = queue.and_then(|queue| queues.get_mut(queue)) else {
-            return;
-        };
-        q.set_subscription(catalog.qmgr(), subscription.subscriber());
+        if let Some((queue, _)) = &subscription.managed {
+            queues.set_subscription(catalog.qmgr(), *queue, subscription.subscriber());
+        }
     }
 
     /// The managed queue of the subscription that now has this name, topic, owner and durability.
