@@ -28,6 +28,7 @@ mod jobs;
 mod journal;
 mod limits;
 mod ordered;
+mod packed;
 mod queues;
 mod redistribution;
 mod requests;
@@ -66,6 +67,8 @@ pub use handlers::queue_admin::SETTABLE;
 pub use handlers::routing::{REPORT_DATA_LENGTH, report_about};
 pub use journal::account_name;
 pub use limits::{CHANNEL_TRIGGER_WAIT, Limits, OUTCOME_KEPT};
+#[doc(hidden)]
+pub use packed::use_tiny_pages;
 #[doc(hidden)]
 pub use queues::defines_queue;
 pub use topics::{

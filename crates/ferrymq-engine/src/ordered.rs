@@ -270,6 +270,21 @@ impl<K: Ord + Copy, V> Ordered<K, V> {
         Some(item)
     }
 
+    /// Removes the first items, up to `count`. Like the split of a chunk, it is not counted as work, so `count` must be a constant.
+    pub(crate) fn take_first(&mut self, count: usize) -> Vec<(K, V)> {
+        let mut items = Vec::with_capacity(count);
+        while let Some(mut first) = self.chunks.first_entry() {
+            let missing = count.saturating_sub(items.len());
+            if first.get().len() > missing {
+                items.extend(first.get_mut().drain(..missing));
+                break;
+            }
+            items.append(&mut first.remove().into());
+        }
+        self.len = self.len.saturating_sub(items.len());
+        items
+    }
+
     pub(crate) fn into_iter(self) -> impl Iterator<Item = (K, V)> {
         self.chunks.into_values().flat_map(counted)
     }

@@ -109,6 +109,7 @@ pub(crate) fn after(now: Timestamp, ms: u64) -> Timestamp {
 
 impl World {
     pub(crate) fn new(settings: Settings) -> Self {
+        ferrymq_engine::use_tiny_pages(settings.seed.is_multiple_of(2));
         // Neighbouring seeds must not draw similar numbers first.
         let mut dice = Dice::new(settings.seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ 0x5eed);
         let profile = Profile::new(&mut dice);

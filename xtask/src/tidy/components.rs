@@ -138,6 +138,7 @@ const ENGINE_ORDER: &[&str] = &[
     // Shared types.
     "work",
     "ordered",
+    "packed",
     "limits",
     "api",
     "entry",

@@ -19,6 +19,7 @@ use ferrymq_types::{
 use crate::api::State;
 use crate::entry::{Entry, row_of};
 use crate::limits::{CACHED_BACKLOG_BYTES, Limits};
+use crate::packed::Packed;
 use crate::work::BTreeMap;
 use memory::Memory;
 use shared::Shared;
@@ -33,6 +34,8 @@ pub(crate) struct Bodies {
     spill: Spill,
     /// Reference counts. A body that is not listed has one reference.
     shared_bodies: BTreeMap<BodyId, Shared>,
+    /// During recovery: the bodies of moved or published messages so far. Packed, because a whole deep queue may have been moved.
+    recovered_bodies: Packed<BodyId, ()>,
     limits: Limits,
 }
 

@@ -3,6 +3,7 @@
 use ferrymq_types::BodyId;
 
 use super::Bodies;
+use crate::packed::Packed;
 
 #[derive(Debug)]
 pub(super) struct Shared {
@@ -22,8 +23,11 @@ impl Bodies {
 
     /// A stored message names a body that is not its own.
     pub(crate) fn recover_reference(&mut self, body: BodyId) {
+        if self.recovered_bodies.get(body).is_none() {
+            return self.recovered_bodies.insert(body, ());
+        }
         let shared = self.shared_bodies.entry(body).or_insert(Shared {
-            messages: 0,
+            messages: 1,
             is_written: true,
         });
         shared.messages = shared.messages.saturating_add(1);
@@ -31,6 +35,7 @@ impl Bodies {
 
     /// Every message is there: one that was only moved has its body alone.
     pub(crate) fn recovered(&mut self) {
+        self.recovered_bodies = Packed::default();
         self.shared_bodies.retain(|_, shared| shared.messages > 1);
     }
 

@@ -45,7 +45,7 @@ mod waiters;
 use ferrymq_types::{ObjectId, Position, Sequence, Timestamp};
 
 use crate::entry::Entry;
-use crate::ordered::Ordered;
+use crate::packed::Packed;
 use crate::work::{BTreeMap, BTreeSet, VecDeque};
 use facts::Arrival;
 use keys::KeyWork;
@@ -84,11 +84,11 @@ pub(crate) struct Queues {
     holding: BTreeSet<ObjectId>,
     purges: Purges,
     /// Messages that can expire now, by time.
-    expiry: Ordered<(Timestamp, ObjectId, Sequence), ()>,
+    expiry: Packed<(Timestamp, ObjectId, Sequence), ()>,
     /// When expired messages are looked for next.
     expiry_scan: Timestamp,
     /// Messages that wait until they are delivered again, by time.
-    delayed: Ordered<(Timestamp, ObjectId, Sequence), ()>,
+    delayed: Packed<(Timestamp, ObjectId, Sequence), ()>,
     /// When marks of browses lapse.
     lapses: Lapses,
     key_work: KeyWork,

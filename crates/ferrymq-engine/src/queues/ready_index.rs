@@ -1,9 +1,10 @@
 //! Messages that anybody may get, in the order of delivery and found by their ids: what a deep queue is made of.
 //!
-//! About 69 bytes for a message, whatever its priority and length: 56 of its record and 12 for its message id; 12 more for a
-//! correlation id, and 5 more for each of them that is random (measured by the example `engine_cost`). One that expires takes
-//! 16 more here, and 24 in the order of expiry; one that was backed out or moved 24; one with [`IdAliases`] about 30.
-//! Nothing here looks at more than one chunk or two of [`Ordered`].
+//! A message takes about 70 bytes in a shallow queue. In a deep one it is [`Packed`], and takes only the bits in which it differs
+//! from its neighbours. The example `engine_cost` measures that.
+
+#[cfg(test)]
+mod tests;
 
 use std::ops::Bound;
 
@@ -12,8 +13,8 @@ use ferrymq_types::{BodyId, MessageId, Persistence, Position, Priority, Sequence
 use super::criteria::{JmsId, Wanted};
 use crate::api::State;
 use crate::entry::{Entry, IdAliases, Key, hash_id, usual_body};
-use crate::ordered::Ordered;
-use crate::work::BTreeSet;
+use crate::packed::{Columns, Packed, Row};
+use crate::work::{BTreeSet, touch};
 
 /// Orders of delivery: one for each priority.
 const RANKS: usize = Priority::MAX.get() as usize + 1;
@@ -88,13 +89,13 @@ fn key_of([_, high, low]: Filed) -> Key {
 /// The messages of a queue that can be had.
 #[derive(Debug, Default)]
 pub(crate) struct RestingMessages {
-    ranks: [Ordered<Sequence, Resting>; RANKS],
-    special: Ordered<Sequence, Special>,
-    expires_at: Ordered<Sequence, Timestamp>,
-    aliases: Ordered<Sequence, IdAliases>,
+    ranks: [Packed<Sequence, Resting>; RANKS],
+    special: Packed<Sequence, Special>,
+    expires_at: Packed<Sequence, Timestamp>,
+    aliases: Packed<Sequence, IdAliases>,
     /// Both have the aliases too.
-    by_message_id: Ordered<Filed, ()>,
-    by_correlation: Ordered<Filed, ()>,
+    by_message_id: Packed<Filed, ()>,
+    by_correlation: Packed<Filed, ()>,
 }
 
 impl RestingMessages {
@@ -123,32 +124,22 @@ impl RestingMessages {
 
     /// Files all messages by their ids: at once that is several times cheaper than one by one, where ids are random.
     pub(super) fn file_all(&mut self) {
-        let file_by = |hash: fn(&Resting) -> u32, alias: fn(&IdAliases) -> u32| {
-            let mut all = Vec::with_capacity(self.len());
-            for (map, rank) in self.ranks.iter().zip(0..) {
-                let hashed = map
-                    .iter()
-                    .map(|(sequence, resting)| (hash(resting), Key { rank, sequence }));
-                all.extend(
-                    hashed
-                        .filter(|(hash, _)| *hash != 0)
-                        .map(|(hash, key)| file(hash, key)),
-                );
-            }
-            let aliased = self.aliases.iter().filter(|(_, it)| alias(it) != 0);
-            all.extend(
-                aliased.filter_map(|(sequence, it)| Some(file(alias(it), self.locate(sequence)?))),
-            );
-            all.sort_unstable();
-            let mut index = Ordered::default();
-            for filed in all {
-                index.insert(filed, ());
-            }
-            index
-        };
-        let by_message_id = file_by(|it| hash_id(it.message_id.as_bytes()), |it| it.message_id);
-        let by_correlation = file_by(|it| it.correlation, |it| it.correlation);
-        (self.by_message_id, self.by_correlation) = (by_message_id, by_correlation);
+        self.by_message_id =
+            self.file_by(|it| hash_id(it.message_id.as_bytes()), |it| it.message_id);
+        self.by_correlation = self.file_by(|it| it.correlation, |it| it.correlation);
+    }
+
+    fn file_by(
+        &self,
+        hash: impl Fn(&Resting) -> u32,
+        alias: impl Fn(&IdAliases) -> u32,
+    ) -> Packed<Filed, ()> {
+        let own = self.behind(None).map(|(key, it)| file(hash(&it), key));
+        let aliased = self
+            .aliases
+            .iter()
+            .filter_map(|(sequence, it)| Some(file(alias(&it), self.locate(sequence)?)));
+        Packed::from_unsorted(own.chain(aliased).filter(|filed| filed[0] != 0))
     }
 
     /// Adds a message that is not found by its ids before [`RestingMessages::file_all`].
@@ -164,18 +155,13 @@ impl RestingMessages {
             Persistence::Persistent => PERSISTENT,
             Persistence::NonPersistent => 0,
         };
-        let [_, _, a, b, c, d, e, f] = entry.put_time.as_millis().min((1 << 48) - 1).to_be_bytes();
         let is_aliased = entry.aliases != IdAliases::default();
         let resting = Resting {
             position: entry.position,
             message_id: entry.message_id,
             length: entry.length,
             correlation: entry.correlation,
-            put_time: [
-                u16::from_be_bytes([a, b]),
-                u16::from_be_bytes([c, d]),
-                u16::from_be_bytes([e, f]),
-            ],
+            put_time: short_time(entry.put_time),
             priority: entry.priority,
             marks: persistent
                 | if usual { 0 } else { SPECIAL }
@@ -243,7 +229,7 @@ impl RestingMessages {
     pub(crate) fn get(&self, sequence: Sequence) -> Option<Entry> {
         let mut ranks = self.ranks.iter().filter(|rank| !rank.is_empty());
         let resting = ranks.find_map(|rank| rank.get(sequence))?;
-        Some(self.whole(sequence, resting))
+        Some(self.whole(sequence, &resting))
     }
 
     /// The place of a message that is known to be here. While all have one priority, that needs no search.
@@ -262,24 +248,24 @@ impl RestingMessages {
 
     pub(super) fn get_at(&self, key: Key) -> Option<Entry> {
         let resting = self.ranks.get(usize::from(key.rank))?.get(key.sequence)?;
-        Some(self.whole(key.sequence, resting))
+        Some(self.whole(key.sequence, &resting))
     }
 
     fn whole(&self, sequence: Sequence, resting: &Resting) -> Entry {
         let special = if resting.marks & SPECIAL == 0 {
             None
         } else {
-            self.special.get(sequence).copied()
+            self.special.get(sequence)
         };
         let expires_at = if resting.marks & EXPIRES == 0 {
             None
         } else {
-            self.expires_at.get(sequence).copied()
+            self.expires_at.get(sequence)
         };
         let aliases = if resting.marks & ALIASED == 0 {
             None
         } else {
-            self.aliases.get(sequence).copied()
+            self.aliases.get(sequence)
         };
         entry_of(sequence, resting, special, expires_at, aliases)
     }
@@ -308,7 +294,17 @@ impl RestingMessages {
             (None, Some(hash)) => self.find_filed(&self.by_correlation, hash, wanted, after, fits),
             (None, None) => {
                 let (index, hashes) = match wanted.selected {
-                    None => return self.keys(after).find(fits),
+                    None => {
+                        // A plain get takes the head, and is spared the iterators.
+                        let head = if after.is_none() {
+                            Some(self.head()?)
+                        } else {
+                            None
+                        };
+                        return head
+                            .filter(fits)
+                            .or_else(|| self.keys(after.or(head)).find(fits));
+                    }
                     Some((JmsId::Message, hashes)) => (&self.by_message_id, hashes),
                     Some((JmsId::Correlation, hashes)) => (&self.by_correlation, hashes),
                 };
@@ -320,7 +316,7 @@ impl RestingMessages {
 
     fn find_filed(
         &self,
-        index: &Ordered<Filed, ()>,
+        index: &Packed<Filed, ()>,
         hash: u32,
         wanted: &Wanted,
         after: Option<Key>,
@@ -338,6 +334,16 @@ impl RestingMessages {
             .find(|key| fits(key) && self.get_at(*key).is_some_and(|entry| wanted.may_be(&entry)))
     }
 
+    fn head(&self) -> Option<Key> {
+        let (map, rank) = self
+            .ranks
+            .iter()
+            .zip(0..)
+            .find(|(map, _)| !map.is_empty())?;
+        touch(1);
+        map.first().map(|(sequence, _)| Key { rank, sequence })
+    }
+
     /// The places behind `after`, in the order of delivery.
     fn keys(&self, after: Option<Key>) -> impl Iterator<Item = Key> {
         self.behind(after).map(|(key, _)| key)
@@ -349,7 +355,7 @@ impl RestingMessages {
             .map(|(key, resting)| (key, resting.length))
     }
 
-    fn behind(&self, after: Option<Key>) -> impl Iterator<Item = (Key, &Resting)> {
+    fn behind(&self, after: Option<Key>) -> impl Iterator<Item = (Key, Resting)> {
         let first = after.map_or(0, |key| key.rank);
         self.ranks
             .iter()
@@ -382,7 +388,7 @@ impl RestingMessages {
                 .filter_map(|rank| Some((rank.peek()?.0, rank)))
                 .min_by_key(|(sequence, _)| *sequence)?;
             let (sequence, resting) = next.next()?;
-            Some((sequence, self.whole(sequence, resting)))
+            Some((sequence, self.whole(sequence, &resting)))
         })
     }
 
@@ -394,7 +400,7 @@ impl RestingMessages {
 
     /// The messages that expire.
     pub(crate) fn expiring(&self) -> impl Iterator<Item = (Timestamp, Sequence)> {
-        self.expires_at.iter().map(|(sequence, at)| (*at, sequence))
+        self.expires_at.iter().map(|(sequence, at)| (at, sequence))
     }
 
     /// When the oldest was put: the first of each priority is looked at.
@@ -416,11 +422,11 @@ impl RestingMessages {
             aliases,
             ..
         } = all;
-        ranks.into_iter().flat_map(Ordered::into_iter).map({
+        ranks.into_iter().flat_map(Packed::into_iter).map({
             move |(sequence, resting)| {
-                let special = special.get(sequence).copied();
-                let expires_at = expires_at.get(sequence).copied();
-                let aliases = aliases.get(sequence).copied();
+                let special = special.get(sequence);
+                let expires_at = expires_at.get(sequence);
+                let aliases = aliases.get(sequence);
                 (
                     sequence,
                     entry_of(sequence, &resting, special, expires_at, aliases),
@@ -434,6 +440,96 @@ impl Resting {
     fn put_time(&self) -> Timestamp {
         let [high, middle, low] = self.put_time.map(u64::from);
         Timestamp::from_millis((high << 32) | (middle << 16) | low)
+    }
+}
+
+fn short_time(time: Timestamp) -> [u16; 3] {
+    let [_, _, a, b, c, d, e, f] = time.as_millis().min((1 << 48) - 1).to_be_bytes();
+    [
+        u16::from_be_bytes([a, b]),
+        u16::from_be_bytes([c, d]),
+        u16::from_be_bytes([e, f]),
+    ]
+}
+
+impl Columns for Resting {
+    #[inline]
+    fn write(&self, row: &mut Vec<u64>) {
+        // Generated ids count up in their last bytes.
+        let (id, _) = self.message_id.as_bytes().as_chunks();
+        row.extend([
+            u64::from_be_bytes(id[0]),
+            u64::from_be_bytes(id[1]),
+            u64::from_be_bytes(id[2]),
+            self.position.get(),
+            self.length.into(),
+            self.correlation.into(),
+            self.put_time().as_millis(),
+            self.priority.get().into(),
+            self.marks.into(),
+        ]);
+    }
+
+    #[inline]
+    fn read(row: &mut Row<'_>) -> Self {
+        let mut id = [0; MessageId::LENGTH];
+        for word in id.as_chunks_mut().0 {
+            *word = row.take().to_be_bytes();
+        }
+        Self {
+            message_id: MessageId::new(id),
+            position: Position::new(row.take()),
+            length: row.take_as(),
+            correlation: row.take_as(),
+            put_time: short_time(Timestamp::read(row)),
+            priority: Priority::new(row.take_as()).expect("a priority was written"),
+            marks: row.take_as(),
+        }
+    }
+}
+
+impl Columns for Special {
+    fn write(&self, row: &mut Vec<u64>) {
+        row.extend([
+            self.body.get(),
+            self.backout_count.into(),
+            self.journaled_count.into(),
+        ]);
+    }
+
+    fn read(row: &mut Row<'_>) -> Self {
+        Self {
+            body: BodyId::new(row.take()),
+            backout_count: row.take_as(),
+            journaled_count: row.take_as(),
+        }
+    }
+}
+
+impl Columns for IdAliases {
+    fn write(&self, row: &mut Vec<u64>) {
+        row.extend([self.message_id, self.correlation].map(u64::from));
+    }
+
+    fn read(row: &mut Row<'_>) -> Self {
+        Self {
+            message_id: row.take_as(),
+            correlation: row.take_as(),
+        }
+    }
+}
+
+impl Columns for Filed {
+    #[inline]
+    fn write(&self, row: &mut Vec<u64>) {
+        let key = key_of(*self);
+        row.extend([self[0].into(), key.rank.into(), key.sequence.get()]);
+    }
+
+    #[inline]
+    fn read(row: &mut Row<'_>) -> Self {
+        let (hash, rank, sequence) = (row.take_as(), row.take_as(), Sequence::read(row));
+        file(hash, Key { rank, sequence })
     }
 }
 

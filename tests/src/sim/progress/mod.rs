@@ -56,6 +56,7 @@ pub struct Statistics {
 /// # Errors
 /// The first invariant that did not hold, with the setup and the log of the run.
 pub fn run(seed: u64, defect: Option<Defect>) -> Result<Statistics, Violation> {
+    ferrymq_engine::use_tiny_pages(seed.is_multiple_of(2));
     let mut dice = Dice::new(seed);
     let setup = Setup::new(&mut dice);
     let metadata = setup.definitions(&mut dice);

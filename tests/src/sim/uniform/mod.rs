@@ -50,6 +50,7 @@ pub struct Statistics {
 /// # Errors
 /// The first invariant that did not hold.
 pub fn run(seed: u64, members: usize) -> Result<Statistics, Violation> {
+    ferrymq_engine::use_tiny_pages(seed.is_multiple_of(2));
     let mut dice = Dice::new(seed);
     let metadata = definitions::uniform_cluster(members, &mut dice);
     let scenario = Uniform {
