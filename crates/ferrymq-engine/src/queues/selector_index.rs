@@ -84,7 +84,11 @@ impl Equality {
         let mut all = Vec::from_iter(selector.equalities().iter().map(|it| Alternative::of(it)));
         all.sort();
         all.dedup();
-        (!all.is_empty()).then(|| Self(all.into()))
+        // One selector must not take all the shapes of its queue.
+        let shapes = all.chunk_by(|a, b| a.shape == b.shape).count();
+        (1..=SELECTOR_SHAPES_MAX / 4)
+            .contains(&shapes)
+            .then(|| Self(all.into()))
     }
 
     /// The values for [`super::Wanted::selected`], if each alternative has one.

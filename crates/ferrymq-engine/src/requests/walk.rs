@@ -298,6 +298,12 @@ impl Requests {
             }
             None => q.find(wanted, after, rejected),
         };
+        // Each id costs a lookup for every message.
+        let cost = equality
+            .as_ref()
+            .and_then(Equality::ids)
+            .map_or(1, Iterator::count);
+        let share = SELECTION_STEP_MAX.div_ceil(cost);
         walk.see_spans(self.sweeps.last_span());
         if q.is_keyed() && matches!(wanted.reach, Reach::Get(_)) {
             if !may_walk {
@@ -309,7 +315,7 @@ impl Requests {
         }
         let barrier = q.barrier();
         // Even in a full step a waiter judges the message that woke it, or a later waiter would overtake it.
-        let messages_max = if may_walk { SELECTION_STEP_MAX } else { 1 };
+        let messages_max = if may_walk { share } else { 1 };
         for _ in 0..messages_max {
             let noted = walk.behind.keys().next().copied();
             let noted = noted.filter(|key| barrier.is_none_or(|barrier| *key < barrier));
@@ -328,7 +334,7 @@ impl Requests {
             });
             let Some(entry) = entry else {
                 walk.pass_to(key, next);
-                self.walked = self.walked.saturating_add(1);
+                self.walked = self.walked.saturating_add(cost);
                 continue;
             };
             if entry.is_expired(now) && !q.keeps_expired() {
@@ -340,8 +346,8 @@ impl Requests {
                     Some(message) => walk.judge(&message.descriptor, message.front(), &entry, now),
                     None if !may_walk => break,
                     None => {
-                        let rows = rows_to_read(bodies, q, find, walk);
-                        self.walked = self.walked.saturating_add(rows.len());
+                        let rows = rows_to_read(bodies, q, find, share, walk);
+                        self.walked = self.walked.saturating_add(rows.len().saturating_mul(cost));
                         return Walked::Rows(rows);
                     }
                 },
@@ -350,7 +356,7 @@ impl Requests {
                 return Walked::Found(key);
             }
             walk.pass_to(key, next);
-            self.walked = self.walked.saturating_add(1);
+            self.walked = self.walked.saturating_add(cost);
         }
         Walked::Pause
     }
@@ -361,6 +367,7 @@ fn rows_to_read(
     bodies: &Bodies,
     q: &QueueState,
     find: impl Fn(Option<Key>) -> Option<Key>,
+    messages_max: usize,
     walk: &Walk,
 ) -> Vec<Sequence> {
     let next = |key: &Key| find(Some(*key));
@@ -369,7 +376,7 @@ fn rows_to_read(
     });
     let ahead = successors(find(walk.after), next);
     let (mut rows, mut previous) = (Vec::new(), None);
-    for key in behind.chain(ahead).take(SELECTION_STEP_MAX) {
+    for key in behind.chain(ahead).take(messages_max) {
         // Spans may overlap.
         if previous < Some(key) && bodies.get(key.sequence).is_none() && q.available(key).is_some()
         {

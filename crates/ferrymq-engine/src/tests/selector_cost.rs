@@ -241,6 +241,9 @@ fn a_put_costs_the_same_beside_any_number_of_lists_of_equalities() {
     ] {
         assert_flat(|count| {
             let mut w = unchecked(true);
+            let wide = Vec::from_iter((0..16).map(|n| format!("p{n} = 1"))).join(" OR ");
+            let wide = open(&mut w, &wide);
+            consume(&mut w, wide);
             let all = Vec::from_iter((0..count).rev().map(|n| {
                 let handle = open(&mut w, &text.replace('#', &n.to_string()));
                 consume(&mut w, handle)
