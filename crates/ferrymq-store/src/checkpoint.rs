@@ -33,6 +33,8 @@ pub struct CheckpointJob<S, L, R> {
 pub struct CheckpointDone {
     pub(crate) position: Position,
     pub(crate) result: Result<(), StoreError>,
+    /// Of the rows that it moved.
+    pub(crate) ceilings: Ceilings,
     /// It repeated a failed attempt.
     pub(crate) again: bool,
 }
@@ -56,9 +58,17 @@ impl<S: LogSync, L: LogRead, R: RowStore> CheckpointJob<S, L, R> {
     pub fn run(self, pace: &mut dyn FnMut(usize)) -> CheckpointDone {
         CheckpointDone {
             position: self.frozen.position,
-            result: self.write(pace),
+            result: self.write(pace).and_then(|()| self.remove_overlay()),
+            ceilings: self.frozen.overlay.ceilings.clone(),
             again: self.again,
         }
+    }
+
+    /// Leaves this job the last reference, so that neither the engine's thread nor a reader waits while the overlay is freed.
+    fn remove_overlay(&self) -> Result<(), StoreError> {
+        let mut layers = self.shared.layers.write().map_err(poisoned)?;
+        layers.frozen.take_if(|it| Arc::ptr_eq(it, &self.frozen));
+        Ok(())
     }
 
     fn write(&self, pace: &mut dyn FnMut(usize)) -> Result<(), StoreError> {

@@ -607,7 +607,7 @@ impl<L: RecordLog, R: RowStore> QueueManagerStore<L, R> {
         }))
     }
 
-    /// Ends a checkpoint: the moved rows leave the overlay, then their segments are recycled (rule U1).
+    /// Ends a checkpoint: the moved rows have left the overlay, so their segments are recycled (rule U1).
     ///
     /// # Errors
     /// The error that ended the job. [`StoreError::NoSpace`]: the reserve has been given back, the next
@@ -628,12 +628,7 @@ impl<L: RecordLog, R: RowStore> QueueManagerStore<L, R> {
             }
             return Err(self.fail(error));
         }
-        {
-            let mut layers = self.shared.layers.write().map_err(poisoned)?;
-            if let Some(frozen) = layers.frozen.take() {
-                self.row_ceilings.merge(&frozen.overlay.ceilings);
-            }
-        }
+        self.row_ceilings.merge(&done.ceilings);
         self.attempt = None;
         self.checkpoint = done.position;
         crash_point("store.before_recycle");

@@ -1,6 +1,7 @@
 //! What the log holds and the row store does not yet: the net effect of the write sets since the last checkpoint.
 
 use std::collections::BTreeMap;
+use std::ops::Bound::{Included, Unbounded};
 use std::ops::RangeFrom;
 use std::sync::Arc;
 
@@ -71,9 +72,14 @@ impl TableOverlay {
         }
     }
 
-    fn rows_mut(&mut self) -> impl Iterator<Item = &mut Bytes> {
-        let entries = self.by_sequence.values_mut();
-        entries.chain(self.by_key.values_mut()).flatten()
+    fn iter_mut_from(
+        &mut self,
+        from: Option<RowKey>,
+    ) -> impl Iterator<Item = (&RowKey, &mut Option<Bytes>)> {
+        let by_key = self
+            .by_key
+            .range_mut((from.map_or(Unbounded, Included), Unbounded));
+        self.by_sequence.iter_mut_from(from).chain(by_key)
     }
 }
 
@@ -148,8 +154,10 @@ pub(crate) struct Overlay {
     pub(crate) backlog: CheckpointBacklog,
     /// Bytes of all rows.
     row_bytes: usize,
-    /// Bytes of the buffers of which rows may be slices.
+    /// Bytes of the buffers of which rows may be slices, without those that the rows are leaving.
     buffer_bytes: usize,
+    /// While rows move to new buffers: the index of the next row's table, and its key unless it is the first.
+    moving: Option<(usize, Option<RowKey>)>,
 }
 
 /// The changes that checkpoints have yet to write to the row store.
@@ -172,23 +180,45 @@ const BUFFER_FACTOR: usize = 3;
 
 const BUFFER_SLACK_BYTES: usize = 2 * 1024 * 1024;
 
+/// Rows that move after each batch, in bytes with [`ROW_OVERHEAD`]. A large batch moves more, so that the move outruns new rows.
+const MOVED_BYTES: usize = 128 * 1024;
+
 impl Overlay {
     pub(crate) fn table(&self, table: Table) -> &TableOverlay {
         &self.tables[table.index()]
     }
 
-    /// Counts a buffer of which the latest rows are slices. When the buffers are mostly unused, the remaining rows move to a new one.
+    /// Counts a buffer of which the latest rows are slices. When the buffers are mostly unused, the remaining rows move to new ones,
+    /// a page with each call.
     pub(crate) fn count_buffer(&mut self, bytes: usize) {
         self.buffer_bytes += bytes;
-        if self.buffer_bytes <= self.row_bytes * BUFFER_FACTOR + BUFFER_SLACK_BYTES {
-            return;
+        if self.moving.is_none()
+            && self.buffer_bytes > self.row_bytes * BUFFER_FACTOR + BUFFER_SLACK_BYTES
+        {
+            (self.moving, self.buffer_bytes) = (Some((0, None)), 0);
         }
-        let mut buffer = BytesMut::with_capacity(self.row_bytes);
-        for row in self.tables.iter_mut().flat_map(TableOverlay::rows_mut) {
+        let Some((first, mut from)) = self.moving.take() else {
+            return;
+        };
+        let mut room = (MOVED_BYTES + bytes * (BUFFER_FACTOR + 1)) as u64;
+        let mut page: Vec<&mut Bytes> = Vec::new();
+        'tables: for (index, table) in self.tables.iter_mut().enumerate().skip(first) {
+            for (key, row) in table.iter_mut_from(from.take()) {
+                if room == 0 {
+                    self.moving = Some((index, Some(*key)));
+                    break 'tables;
+                }
+                room =
+                    room.saturating_sub(ROW_OVERHEAD + row.as_ref().map_or(0, Bytes::len) as u64);
+                page.extend(row.as_mut());
+            }
+        }
+        let mut buffer = BytesMut::with_capacity(page.iter().map(|row| row.len()).sum());
+        self.buffer_bytes += buffer.capacity();
+        for row in page {
             buffer.extend_from_slice(row);
             *row = buffer.split().freeze();
         }
-        self.buffer_bytes = self.row_bytes;
     }
 
     fn apply(&mut self, change: RowChange, below: &Ceilings) {
@@ -373,6 +403,27 @@ mod tests {
         assert_eq!(layers.backlog().deleted_messages, 1);
         layers.apply(put(1));
         assert_eq!(layers.backlog().deleted_messages, 0);
+    }
+
+    #[test]
+    fn many_rows_leave_their_batch_a_page_at_a_time() {
+        const ROWS: u64 = 10_000;
+        let keys = (0..ROWS).map(|number| RowKey::message(ObjectId::new(1), Sequence::new(number)));
+        let rows = keys.flat_map(|key| [(Table::Messages, key), (Table::Accounts, key)]);
+        let (mut layers, batch) = (Layers::default(), Bytes::from(vec![7; 100]));
+        for (table, key) in rows.clone() {
+            layers.apply(RowChange::Put(table, key, batch.clone()));
+        }
+        layers.active.buffer_bytes = 100 * layers.active.row_bytes;
+        let mut left = rows.clone().count();
+        while left > 0 {
+            layers.active.count_buffer(0);
+            let unmoved = rows.clone().filter(|(table, key)| !matches!(layers.row(*table, key), Found::Here(row) if row == batch && row.as_ptr() != batch.as_ptr()));
+            let before = std::mem::replace(&mut left, unmoved.count());
+            assert!((1..=MOVED_BYTES / batch.len()).contains(&(before - left)));
+        }
+        assert!(batch.is_unique() && layers.active.moving.is_none());
+        assert_eq!(layers.active.buffer_bytes, layers.active.row_bytes);
     }
 
     #[test]

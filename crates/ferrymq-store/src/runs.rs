@@ -141,11 +141,13 @@ impl<K: Numbered, V: Default> Runs<K, V> {
             .skip_while(move |(key, _)| **key < from.start)
     }
 
-    pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut V> {
-        self.runs.values_mut().flat_map(|run| {
+    /// The entries from a key on, or all.
+    pub(crate) fn iter_mut_from(&mut self, from: Option<K>) -> impl Iterator<Item = (&K, &mut V)> {
+        let runs = self.runs.range_mut(from.map_or(0, |key| locate(&key).0)..);
+        runs.flat_map(move |(_, run)| {
             let live = run.live;
-            let entries = run.entries.iter_mut();
-            entries.filter_map(move |(key, value)| (live & locate(&*key).1 != 0).then_some(value))
+            let entries = run.entries.iter_mut().map(|(key, value)| (&*key, value));
+            entries.filter(move |(key, _)| live & locate(*key).1 != 0 && Some(**key) >= from)
         })
     }
 }
@@ -193,7 +195,12 @@ mod tests {
                 assert_eq!(runs.get(&key), model.get(&key), "{seed}");
                 if step % 100 == 0 {
                     assert!(runs.iter().eq(&model), "{seed}");
-                    assert!(runs.values_mut().eq(model.values_mut()), "{seed}");
+                    assert!(
+                        runs.iter_mut_from(None)
+                            .map(|it| it.1)
+                            .eq(model.values_mut()),
+                        "{seed}"
+                    );
                     // Replicas compare rows from keys of any length on.
                     let longer = [key.as_bytes(), &[0]].concat();
                     for length in [0, 8, 15, 16, 17] {

@@ -279,3 +279,17 @@ fn u18_a_repeated_checkpoint_needs_no_space_for_messages_consumed_meanwhile() {
     assert_eq!(harness.store.backlog().bytes, 0);
     harness.crash(1);
 }
+
+#[test]
+fn the_job_of_a_checkpoint_frees_its_overlay() {
+    let (_, mut harness) = harness();
+    harness.append(message(1, 1, vec![1; 100]));
+    harness.sync();
+    let job = harness.store.begin_checkpoint().unwrap().unwrap();
+    let overlay = std::sync::Arc::downgrade(&job.frozen);
+    let done = job.run(&mut |_| {});
+    assert!(overlay.upgrade().is_none());
+    harness.check();
+    harness.store.finish_checkpoint(done).unwrap();
+    harness.crash(1);
+}
