@@ -28,7 +28,7 @@ use ferrymq_types::{
 
 use crate::api::{DeadLetterStatistics, DumpItem, Effect, Input, Step};
 use crate::bodies::Bodies;
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, ChangedQueues};
 use crate::channels::Channels;
 use crate::connections::Connections;
 use crate::dead_letters::DeadLetters;
@@ -169,8 +169,7 @@ impl Engine {
                 // A transmission queue may have found no room.
                 queue_admin_handler!(self).adopt_clusters(&mut step);
                 subscription_handler!(self).provide_queues(&mut step);
-                self.redistribution
-                    .adopt(&self.catalog, &self.queues, &self.requests, None, now);
+                self.adopt_uniform_cluster(now, Some(&ChangedQueues::default()), false);
             }
             Input::ChannelChanged { channel, health } => {
                 move_handler!(self).channel_changed(&mut step, channel, health);

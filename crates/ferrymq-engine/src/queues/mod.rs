@@ -70,6 +70,7 @@ pub(crate) use purges::PurgeWaiter;
 pub(crate) use queue::QueueState;
 pub(crate) use selector_index::{Equality, SelectorIndex};
 pub(crate) use trigger::{Cause, ChannelCause, Fired};
+pub(crate) use waiters::WaiterKey;
 
 #[derive(Debug, Default)]
 pub(crate) struct Queues {

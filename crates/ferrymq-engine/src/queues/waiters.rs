@@ -7,7 +7,7 @@ use super::selector_index::{Equality, SelectorIndex};
 use crate::api::RequestId;
 use crate::entry::{Entry, hash_id};
 use crate::limits::SELECTION_FEW_WALKS;
-use crate::work::BTreeSet;
+use crate::work::{BTreeSet, Rest};
 
 /// What a waiting get or browse is filed under.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,6 +23,10 @@ enum Filed {
     /// In a complete group, or in none.
     Complete,
 }
+
+/// A place among the waiters of a queue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct WaiterKey((Filed, u64, RequestId));
 
 fn file(wanted: &Wanted, equality: Option<&Equality>) -> Filed {
     match (wanted.message_id, wanted.correlation) {
@@ -116,6 +120,14 @@ impl Waiters {
             .collect();
         all.sort_unstable();
         all.into_iter().map(|(_, id)| id).collect()
+    }
+
+    pub(crate) fn range(
+        &self,
+        (from, to): Rest<WaiterKey>,
+    ) -> impl Iterator<Item = (WaiterKey, RequestId)> {
+        let filed = self.filed.range((from.map(|it| it.0), to.map(|it| it.0)));
+        filed.map(|key| (WaiterKey(*key), key.2))
     }
 
     pub(super) const fn has_gets_by_id(&self) -> bool {

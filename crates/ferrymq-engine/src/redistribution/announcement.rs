@@ -1,6 +1,6 @@
 //! The presence of this member: which of its queues accept messages, how many, and for which consumers.
 
-use std::cmp::Reverse;
+use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
 use ferrymq_objects::{Enabled, Usage};
@@ -8,12 +8,12 @@ use ferrymq_types::{ClusterName, ObjectId, Position, QueueName, ReasonCode, Time
 
 use super::{Redistribution, serves_waiting, takes_part};
 use crate::api::{ClientReply, ConsumerFilter, Offer, Presence, Readiness, Reply, RequestId, Step};
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, ID_BIT};
 use crate::limits::{
     DRAINING_QUEUES_MAX, FULL_QUEUES_MAX, MOVE_HEADROOM, PRESENCE_FILTER_BYTES_MAX,
 };
 use crate::queues::{QueueState, Queues};
-use crate::work::{BTreeMap, BTreeSet};
+use crate::work::{BTreeMap, BTreeSet, Bookmark, Page};
 
 /// Bytes that a filter takes beside its selector, rounded up.
 const FILTER_BYTES: usize = 64;
@@ -28,6 +28,68 @@ pub(super) struct Announcement {
     last_grant: u64,
     /// The queues that are known to be full.
     full: BTreeSet<ObjectId>,
+}
+
+/// The offers of the next presence, as a review collects them.
+#[derive(Debug, Default)]
+pub(super) struct Draft {
+    wanted: BTreeMap<ObjectId, Offer>,
+    filter_bytes: usize,
+    /// These filters get the bytes that waiting consumers leave.
+    polling: Vec<(ObjectId, ConsumerFilter)>,
+    /// The next of `wanted` that moves to `granted`, if it has room.
+    next: Bookmark<ObjectId>,
+    granted: BTreeMap<QueueName, Offer>,
+    has_messages: bool,
+}
+
+impl Draft {
+    pub(super) fn add(
+        &mut self,
+        catalog: &Catalog,
+        queue: &QueueState,
+        filter: &ConsumerFilter,
+        readiness: Readiness,
+    ) {
+        let waits = readiness == Readiness::Waiting;
+        let attracts = if waits { serves_waiting } else { takes_part };
+        if !attracts(catalog, queue) || !can_be_read(queue) {
+            return;
+        }
+        if waits || filter.is_any() {
+            self.insert(queue.id(), filter, readiness);
+        } else if self.polling.len() < PRESENCE_FILTER_BYTES_MAX / FILTER_BYTES {
+            self.polling.push((queue.id(), filter.clone()));
+        }
+    }
+
+    /// All consumers have been added. The queues that other members drain are offered without one.
+    pub(super) fn complete(&mut self, drained: impl Iterator<Item = ObjectId>) {
+        for (queue, filter) in std::mem::take(&mut self.polling) {
+            self.insert(queue, &filter, Readiness::Polling);
+        }
+        for queue in drained {
+            self.wanted.entry(queue).or_default();
+        }
+    }
+
+    pub(super) fn has(&self, queue: ObjectId, filter: &ConsumerFilter) -> bool {
+        self.wanted
+            .get(&queue)
+            .is_some_and(|it| it.consumers.contains_key(filter))
+    }
+
+    fn insert(&mut self, queue: ObjectId, filter: &ConsumerFilter, readiness: Readiness) {
+        let length = FILTER_BYTES.saturating_add(filter.selector().map_or(0, str::len));
+        let with = self
+            .filter_bytes
+            .saturating_add(if filter.is_any() { 0 } else { length });
+        if with <= PRESENCE_FILTER_BYTES_MAX {
+            self.filter_bytes = with;
+            let offer = self.wanted.entry(queue).or_default();
+            offer.consumers.insert(filter.clone(), readiness);
+        }
+    }
 }
 
 fn is_full_at(queue: &QueueState, depth: u64) -> bool {
@@ -145,15 +207,65 @@ impl Redistribution {
         self.announcement.watcher.take_if(|watcher| *watcher == id);
     }
 
+    const fn accepts_messages(&self, catalog: &Catalog) -> bool {
+        !self.is_suspended
+            && !catalog.is_quiescing()
+            && !catalog.is_draining()
+            && catalog.puts_allowed()
+    }
+
+    /// Gives the offers their room and their idle consumers. Returns whether it has seen all.
+    pub(super) fn grant_offers(
+        &mut self,
+        catalog: &Catalog,
+        queues: &Queues,
+        (page, draft): (&mut Page, &mut Draft),
+        now: Timestamp,
+    ) -> bool {
+        if !self.accepts_messages(catalog) {
+            return true;
+        }
+        let grant = |&id: &ObjectId, offer: &mut Offer| {
+            let Some(queue) = queues.get(id).filter(|q| serves_waiting(catalog, q)) else {
+                return;
+            };
+            for (filter, readiness) in &offer.consumers {
+                let waiting = self
+                    .sharing
+                    .idle(id, filter)
+                    .map(|n| (Readiness::Waiting, n));
+                let polling = self
+                    .demand
+                    .pollers(id, filter, now)
+                    .map(|n| (Readiness::Polling, n));
+                if let Some(idle) = waiting.or(polling)
+                    && *readiness == Readiness::Waiting
+                {
+                    offer.idle.insert(filter.clone(), idle);
+                }
+            }
+            draft.has_messages |= queue.depth() > 0;
+            if let room @ 1.. = room_of(queue, offer) {
+                self.announcement.grant(queue.name(), room, offer);
+                draft
+                    .granted
+                    .insert(queue.name().clone(), std::mem::take(offer));
+            }
+        };
+        let wanted = &mut draft.wanted;
+        page.visit(&mut draft.next, |rest| wanted.range_mut(rest), grant)
+    }
+
     /// Brings the presence up to date. Returns whether it depends on queue depths that may change unnoticed.
     pub(super) fn announce(
         &mut self,
         catalog: &Catalog,
         queues: &Queues,
+        draft: Draft,
         step: &mut Step<'_>,
     ) -> bool {
         let cluster = self.cluster.clone();
-        let built = cluster.map(|cluster| self.presence(cluster, catalog, queues, step.now));
+        let built = cluster.map(|cluster| self.presence(cluster, catalog, queues, draft));
         let (presence, has_messages) = built.unzip();
         let announcement = &mut self.announcement;
         if presence.as_ref() != announcement.current.as_deref() {
@@ -171,7 +283,7 @@ impl Redistribution {
         cluster: ClusterName,
         catalog: &Catalog,
         queues: &Queues,
-        now: Timestamp,
+        draft: Draft,
     ) -> (Presence, bool) {
         let mut presence = Presence::new(cluster);
         presence.lacks_space = !catalog.puts_allowed();
@@ -185,66 +297,20 @@ impl Redistribution {
             presence.full = full.map(|q| q.name().clone()).collect();
         }
         if self.is_suspended {
-            let holding = queues.iter().filter(|q| q.depth() > 0);
+            let defined = (Unbounded, Excluded(ObjectId::new(ID_BIT)));
+            let holding = queues.filled(defined).map(|(_, q)| q);
             let holding = holding.filter(|q| takes_part(catalog, q));
             let names = holding.take(DRAINING_QUEUES_MAX).map(|q| q.name().clone());
             presence.draining = names.collect();
             let has_messages = !presence.draining.is_empty();
             return (presence, has_messages);
         }
-        if catalog.is_quiescing() || catalog.is_draining() || !catalog.puts_allowed() {
+        if !self.accepts_messages(catalog) {
             return (presence, false);
         }
-
-        let mut offers = BTreeMap::new();
-        for id in (self.peers.draining()).filter_map(|name| catalog.local(name).ok()) {
-            offers.insert(id, Offer::default());
-        }
-        let mut bytes: usize = 0;
-        let mut announced: Vec<_> = self.demand.announced(now).collect();
-        announced.sort_by_key(|(.., readiness)| Reverse(*readiness));
-        for (id, filter, readiness) in announced {
-            let length = FILTER_BYTES.saturating_add(filter.selector().map_or(0, str::len));
-            let with = bytes.saturating_add(if filter.is_any() { 0 } else { length });
-            let attracts = if readiness == Readiness::Waiting {
-                serves_waiting
-            } else {
-                takes_part
-            };
-            let is_read = |q| attracts(catalog, q) && can_be_read(q);
-            if with <= PRESENCE_FILTER_BYTES_MAX && queues.get(id).is_some_and(is_read) {
-                bytes = with;
-                let offer: &mut Offer = offers.entry(id).or_default();
-                offer.consumers.insert(filter.clone(), readiness);
-                let waiting = self
-                    .sharing
-                    .idle(id, filter)
-                    .map(|n| (Readiness::Waiting, n));
-                let polling = self
-                    .demand
-                    .pollers(id, filter, now)
-                    .map(|n| (Readiness::Polling, n));
-                if let Some(idle) = waiting.or(polling)
-                    && readiness == Readiness::Waiting
-                {
-                    offer.idle.insert(filter.clone(), idle);
-                }
-            }
-        }
-
-        let mut has_messages = false;
-        for (id, mut offer) in offers {
-            let Some(queue) = queues.get(id).filter(|q| serves_waiting(catalog, q)) else {
-                continue;
-            };
-            has_messages |= queue.depth() > 0;
-            if let room @ 1.. = room_of(queue, &offer) {
-                self.announcement.grant(queue.name(), room, &mut offer);
-                presence.offers.insert(queue.name().clone(), offer);
-            }
-        }
+        presence.offers = draft.granted.into_inner();
         let arrivals = &mut self.announcement.arrivals;
         arrivals.retain(|queue, _| presence.offers.contains_key(queue));
-        (presence, has_messages)
+        (presence, draft.has_messages)
     }
 }

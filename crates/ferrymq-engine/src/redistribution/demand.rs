@@ -14,7 +14,7 @@ use crate::connections::Connections;
 use crate::limits::{INTERESTS_MAX, MOVE_REST, POLLING_PERIOD, PRESENCE_INTERVAL};
 use crate::queues::{Reach, Wanted};
 use crate::requests::{PendingGet, Requests};
-use crate::work::BTreeMap;
+use crate::work::{BTreeMap, Bookmark, Page, Rest};
 
 #[derive(Debug, Default)]
 pub(super) struct Demand {
@@ -22,6 +22,28 @@ pub(super) struct Demand {
     handles: BTreeMap<(ConnectionId, HandleId), (ObjectId, ConsumerFilter)>,
     /// Waiting gets that no entry of `handles` covers.
     waits: BTreeMap<RequestId, (ObjectId, ConsumerFilter)>,
+}
+
+/// The progress of [`Demand::review`].
+#[derive(Debug, Default)]
+pub(super) struct DemandReview {
+    handles: Bookmark<(ConnectionId, HandleId)>,
+    waits: Bookmark<RequestId>,
+    interests: Bookmark<ObjectId, Bookmark<ConsumerFilter>>,
+    changed: BTreeMap<ObjectId, bool>,
+    is_unsettled: bool,
+}
+
+impl DemandReview {
+    /// The queues whose claims changed, and whether one of them became weaker.
+    pub(super) fn take_changed(&mut self) -> BTreeMap<ObjectId, bool> {
+        std::mem::take(&mut self.changed)
+    }
+
+    /// Whether the demand can change without a get, a close or a disconnect.
+    pub(super) const fn is_unsettled(&self) -> bool {
+        self.is_unsettled
+    }
 }
 
 /// The consumers of one queue that have the same filter.
@@ -193,50 +215,106 @@ impl Demand {
         Some(interest)
     }
 
-    /// Forgets the consumers that have gone. Returns the queues whose claims changed, and whether one of them became weaker.
-    pub(super) fn review(
+    /// Forgets the handles and waiting gets that have gone. Returns whether it has seen all.
+    pub(super) fn review_holders(
         &mut self,
         connections: &Connections,
         requests: &Requests,
+        (page, review): (&mut Page, &mut DemandReview),
         now: Timestamp,
-    ) -> BTreeMap<ObjectId, bool> {
-        let interests = &mut self.interests;
-        let mut stays = |stays: bool, (queue, filter): &(ObjectId, ConsumerFilter)| {
-            if !stays
-                && let Some(interest) = interests.get_mut(queue).and_then(|i| i.get_mut(filter))
+    ) -> bool {
+        let (mut closed, mut ended) = (Vec::new(), Vec::new());
+        let is_complete = page.visit(
+            &mut review.handles,
+            |rest| self.handles.range(rest),
+            |key, _| {
+                if connections
+                    .find(*key)
+                    .is_none_or(|open| open.options.input.is_none())
+                {
+                    closed.push(*key);
+                }
+            },
+        ) && page.visit(
+            &mut review.waits,
+            |rest| self.waits.range(rest),
+            |id, _| match requests.get(*id) {
+                Some(_) => review.is_unsettled = true,
+                None => ended.push(*id),
+            },
+        );
+        let closed = closed.iter().filter_map(|key| self.handles.remove(key));
+        let ended = ended.iter().filter_map(|id| self.waits.remove(id));
+        for (queue, filter) in closed.chain(ended) {
+            if let Some(interest) = self
+                .interests
+                .get_mut(&queue)
+                .and_then(|all| all.get_mut(&filter))
             {
                 interest.holders = interest.holders.saturating_sub(1);
                 interest.used = now;
             }
-            stays
-        };
-        self.handles.retain(|key, held| {
-            let open = connections.find(*key);
-            stays(open.is_some_and(|open| open.options.input.is_some()), held)
-        });
-        self.waits
-            .retain(|id, held| stays(requests.get(*id).is_some(), held));
-
-        let mut changed = BTreeMap::new();
-        self.interests.retain(|queue, interests| {
-            interests.retain(|filter, interest| {
-                let keeps = interest.keeps(filter, now);
-                if keeps < Some(interest.keeps) {
-                    changed.insert(*queue, true);
-                } else if !interest.is_reviewed {
-                    changed.entry(*queue).or_insert(false);
-                }
-                interest.is_reviewed = true;
-                interest.keeps = keeps.unwrap_or(Readiness::Polling);
-                keeps.is_some()
-            });
-            !interests.is_empty()
-        });
-        changed
+        }
+        is_complete
     }
 
-    pub(super) fn queues(&self) -> impl Iterator<Item = ObjectId> {
-        self.interests.keys().copied()
+    /// Forgets the interests that are over, and passes on those that other members are to know of. Returns whether it has seen all.
+    pub(super) fn review(
+        &mut self,
+        (page, review): (&mut Page, &mut DemandReview),
+        now: Timestamp,
+        mut announce: impl FnMut(ObjectId, &ConsumerFilter, Readiness),
+    ) -> bool {
+        let mut over = Vec::new();
+        let mut check = |queue: ObjectId, filter: &ConsumerFilter, interest: &mut Interest| {
+            let keeps = interest.keeps(filter, now);
+            if keeps < Some(interest.keeps) {
+                review.changed.insert(queue, true);
+            } else if !interest.is_reviewed {
+                review.changed.entry(queue).or_insert(false);
+            }
+            let Some(keeps) = keeps else {
+                return over.push((queue, filter.clone()));
+            };
+            (interest.keeps, interest.is_reviewed) = (keeps, true);
+            let is_young = now.since(interest.since) < PRESENCE_INTERVAL;
+            review.is_unsettled |= interest.holders == 0 || interest.polls(now) || is_young;
+            // Most requesters have their reply before an announcement is worth it.
+            if let Some(readiness) = interest.announces(now)
+                && (filter.is_any() || !is_young)
+            {
+                announce(queue, filter, readiness);
+            }
+        };
+        let interests = &mut self.interests;
+        let is_complete = page.visit_nested(
+            &mut review.interests,
+            |rest| interests.range_mut(rest),
+            |page, mark, queue, all| {
+                page.visit(
+                    mark,
+                    |rest| all.range_mut(rest),
+                    |filter, interest| check(*queue, filter, interest),
+                )
+            },
+        );
+        for (queue, filter) in over {
+            if let Entry::Occupied(mut all) = self.interests.entry(queue) {
+                all.get_mut().remove(&filter);
+                if all.get().is_empty() {
+                    all.remove();
+                }
+            }
+        }
+        is_complete
+    }
+
+    pub(super) fn reads(&self, queue: ObjectId) -> bool {
+        self.interests.contains_key(&queue)
+    }
+
+    pub(super) fn queues(&self, ids: Rest<ObjectId>) -> impl Iterator<Item = ObjectId> {
+        self.interests.range(ids).map(|(id, _)| *id)
     }
 
     /// The open handles and waiting gets that have this filter.
@@ -268,13 +346,6 @@ impl Demand {
         self.handles.range(all).next().is_some()
     }
 
-    /// Whether it can change without a get, a close or a disconnect.
-    pub(super) fn is_unsettled(&self, now: Timestamp) -> bool {
-        let mut all = self.interests.values().flat_map(BTreeMap::values);
-        !self.waits.is_empty()
-            || all.any(|i| i.holders == 0 || i.polls(now) || now.since(i.since) < PRESENCE_INTERVAL)
-    }
-
     /// The strongest claim of a consumer on a message.
     pub(super) fn claim(&self, queue: ObjectId, message: &QueuedFields<'_>) -> Option<Claim> {
         ConsumerFilter::matching(self.interests.get(&queue)?, message)
@@ -299,19 +370,5 @@ impl Demand {
             .get(&queue)?
             .get(&ConsumerFilter::default())?;
         Some(interest.keeps)
-    }
-
-    /// The consumers that other members are to know of. Most requesters have their reply before that is worth it.
-    pub(super) fn announced(
-        &self,
-        now: Timestamp,
-    ) -> impl Iterator<Item = (ObjectId, &ConsumerFilter, Readiness)> {
-        self.interests.iter().flat_map(move |(queue, interests)| {
-            interests.iter().filter_map(move |(filter, interest)| {
-                let is_young = !filter.is_any() && now.since(interest.since) < PRESENCE_INTERVAL;
-                let readiness = interest.announces(now).filter(|_| !is_young)?;
-                Some((*queue, filter, readiness))
-            })
-        })
     }
 }

@@ -39,6 +39,7 @@ use announcement::Announcement;
 use demand::Demand;
 use pauses::Pauses;
 use peers::Peers;
+use review::Review;
 use scan::Scans;
 use sharing::Sharing;
 use split_groups::SplitGroups;
@@ -66,6 +67,8 @@ pub(crate) struct Redistribution {
     /// Until when a queue passes nothing on.
     rests: BTreeMap<ObjectId, Timestamp>,
     review_at: Option<Timestamp>,
+    /// With the time of its next page.
+    unfinished_review: Option<(Timestamp, Box<Review>)>,
     /// The newest queue that has had a message.
     newest_queue: ObjectId,
     /// A dynamic queue may have been created that other members offer already.
@@ -142,8 +145,13 @@ impl Redistribution {
         if self.scans.has_ready() || self.sharing.has_ready() {
             Some(Timestamp::ZERO)
         } else {
-            self.review_at
+            self.review_due()
         }
+    }
+
+    fn review_due(&self) -> Option<Timestamp> {
+        let unfinished = self.unfinished_review.as_ref();
+        unfinished.map(|(at, _)| *at).or(self.review_at)
     }
 
     /// Whether there is anything to do at the end of this step.
@@ -153,7 +161,7 @@ impl Redistribution {
 
     pub(crate) fn is_review_due(&self, now: Timestamp) -> bool {
         // A time too far ahead means that the clock went back.
-        self.review_at
+        self.review_due()
             .is_some_and(|at| at <= now || at > now.saturating_add(PRESENCE_INTERVAL))
     }
 

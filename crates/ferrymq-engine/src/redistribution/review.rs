@@ -1,13 +1,16 @@
 //! Follows changes of definitions, consumers and channels, and decides which queues need a scan.
 
+use std::ops::Bound::Unbounded;
 use std::sync::Arc;
+use std::time::Duration;
 
 use ferrymq_types::{ObjectId, QueueManagerName, Sequence, Timestamp};
 
-use super::demand::Demand;
+use super::announcement::Draft;
+use super::demand::{Demand, DemandReview};
 use super::peers::{Changed, Peers};
 use super::scan::Purpose;
-use super::sharing::Sharing;
+use super::sharing::{Sharing, SharingReview};
 use super::{Redistribution, serves_waiting};
 use crate::api::{Presence, Step};
 use crate::catalog::Catalog;
@@ -17,7 +20,19 @@ use crate::queues::{Equality, Queues, Wanted};
 use crate::requests::{Pending, Requests};
 use crate::routes::Routes;
 use crate::transactions::Transactions;
-use crate::work::BTreeSet;
+use crate::work::{BTreeSet, Page};
+
+/// The pause between the pages of a review. Without it, every request would pay for one.
+const PAGE_PAUSE: Duration = Duration::from_millis(1);
+
+/// A review that is under way. Whatever changes behind it asks for the next one.
+#[derive(Debug, Default)]
+pub(super) struct Review {
+    demand: DemandReview,
+    knows_demand: bool,
+    sharing: SharingReview,
+    draft: Draft,
+}
 
 /// Why the messages of a queue may have to be judged again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,7 +62,7 @@ impl Redistribution {
             self.cluster = cluster;
             (self.demand, self.peers) = (Demand::default(), Peers::default());
             self.sharing = Sharing::default();
-            self.review_at = Some(now);
+            (self.review_at, self.unfinished_review) = (Some(now), None);
             for (id, pending) in requests.iter() {
                 if let Pending::Get(get) = pending {
                     self.note_get(get, now);
@@ -64,7 +79,7 @@ impl Redistribution {
             let known = self
                 .scans
                 .queues()
-                .chain(self.demand.queues())
+                .chain(self.demand.queues((Unbounded, Unbounded)))
                 .chain(self.counts.keys().copied());
             offered.chain(known).chain(self.pauses.queues()).collect()
         });
@@ -112,6 +127,7 @@ impl Redistribution {
     }
 
     /// Forgets consumers that have gone, announces the others, and finds the members that cannot be reached.
+    /// Each call does one page of that.
     pub(crate) fn review(
         &mut self,
         catalog: &Catalog,
@@ -126,11 +142,76 @@ impl Redistribution {
         step: &mut Step<'_>,
     ) {
         let now = step.now;
+        let page = &mut Page::new();
+        let mut review = match self.unfinished_review.take() {
+            Some((_, review)) => review,
+            None => self.begin_review(now),
+        };
+        if !review.knows_demand
+            && self.demand.review_holders(
+                connections,
+                requests,
+                (&mut *page, &mut review.demand),
+                now,
+            )
+            && self.review_interests(catalog, queues, page, &mut review, now)
+        {
+            review.knows_demand = true;
+            self.review_peers(catalog, queues, routes, now);
+            let drained = self.peers.draining();
+            review
+                .draft
+                .complete(drained.filter_map(|name| catalog.local(name).ok()));
+        }
+        let (others, progress) = (
+            (requests, transactions),
+            (&mut *page, &mut review.sharing, &review.draft),
+        );
+        let is_complete = review.knows_demand
+            && self.review_sharing(catalog, queues, others, progress, newest, now)
+            && self.grant_offers(catalog, queues, (page, &mut review.draft), now);
+        if !is_complete {
+            self.unfinished_review = Some((now.saturating_add(PAGE_PAUSE), review));
+            return;
+        }
+        if self.announce(catalog, queues, review.draft, step)
+            || review.sharing.is_unsettled()
+            || review.demand.is_unsettled()
+            || self.peers.is_busy()
+            || self.scans.need_review()
+            || !self.rests.is_empty()
+        {
+            self.review_within(now, PRESENCE_INTERVAL);
+        }
+    }
+
+    fn begin_review(&mut self, now: Timestamp) -> Box<Review> {
+        self.review_at = None;
         self.pauses.review(now);
         let latest = now.saturating_add(MOVE_REST);
         self.rests
             .retain(|_, until| now < *until && *until <= latest);
-        for (queue, is_weaker) in self.demand.review(connections, requests, now) {
+        Box::default()
+    }
+
+    fn review_interests(
+        &mut self,
+        catalog: &Catalog,
+        queues: &Queues,
+        page: &mut Page,
+        review: &mut Review,
+        now: Timestamp,
+    ) -> bool {
+        let progress = (page, &mut review.demand);
+        let is_complete = self.demand.review(progress, now, |id, filter, readiness| {
+            if let Some(queue) = queues.get(id) {
+                review.draft.add(catalog, queue, filter, readiness);
+            }
+        });
+        for (queue, is_weaker) in review.demand.take_changed() {
+            if !self.demand.reads(queue) {
+                self.sharing.forget(queue);
+            }
             let cause = if is_weaker {
                 Cause::WeakerClaim
             } else {
@@ -138,6 +219,16 @@ impl Redistribution {
             };
             self.aim(catalog, queues, queue, cause);
         }
+        is_complete
+    }
+
+    fn review_peers(
+        &mut self,
+        catalog: &Catalog,
+        queues: &Queues,
+        routes: &Routes,
+        now: Timestamp,
+    ) {
         if std::mem::take(&mut self.has_new_queue) {
             let offered = self
                 .peers
@@ -164,16 +255,6 @@ impl Redistribution {
                 self.scans.put_back(queue, scan);
             }
         }
-
-        let is_working =
-            self.review_sharing(catalog, queues, (requests, transactions), newest, now);
-        let is_unsettled = self.announce(catalog, queues, step)
-            || is_working
-            || self.demand.is_unsettled(now)
-            || self.peers.is_busy()
-            || self.scans.need_review()
-            || !self.rests.is_empty();
-        self.review_at = is_unsettled.then(|| now.saturating_add(PRESENCE_INTERVAL));
     }
 
     fn follow_offers(&mut self, catalog: &Catalog, queues: &Queues, changed: Vec<Changed>) {

@@ -7,17 +7,21 @@ use std::time::Duration;
 
 use ferrymq_types::{ObjectId, Sequence, Timestamp};
 
-use super::demand::{filter_of, takes_any_match};
+use super::announcement::Draft;
+use super::demand::{Demand, filter_of, takes_any_match};
 use super::prefetch::Prefetch;
 use super::scan::{Purpose, Scan};
 use super::{Redistribution, Target, serves_waiting};
 use crate::api::{ConsumerFilter, MatchIds, Readiness, RequestId};
 use crate::catalog::Catalog;
 use crate::limits::{MOVE_REST, POLLING_PERIOD, SHARE_MAX, SHARE_PATIENCE, UNSETTLED_IDLE};
-use crate::queues::{QueueState, Queues, Wanted, Woken};
-use crate::requests::{Pending, Requests};
+use crate::queues::{QueueState, Queues, WaiterKey, Wanted, Woken};
+use crate::requests::{Pending, PendingGet, Requests};
 use crate::transactions::Transactions;
-use crate::work::{BTreeMap, BTreeSet};
+use crate::work::{BTreeMap, BTreeSet, Bookmark, Page};
+
+/// With so many idle filters on a queue, further ones are followed only if they are announced.
+const IDLE_FILTERS_FEW: usize = 128;
 
 #[derive(Debug, Default)]
 pub(super) struct Sharing {
@@ -56,6 +60,58 @@ struct Idle {
     busy_since: Option<Timestamp>,
 }
 
+/// The progress of [`Redistribution::review_sharing`].
+#[derive(Debug, Default)]
+pub(super) struct SharingReview {
+    queues: Bookmark<ObjectId, (Bookmark<WaiterKey>, Waiting)>,
+    is_unsettled: bool,
+}
+
+impl SharingReview {
+    /// Whether idle consumers or backlogs may change unnoticed.
+    pub(super) const fn is_unsettled(&self) -> bool {
+        self.is_unsettled
+    }
+}
+
+/// The waiting gets of one queue, as far as a review has seen them.
+#[derive(Debug, Default)]
+struct Waiting {
+    /// The filters of those that lack work, each with the number of its consumers.
+    idle: BTreeMap<ConsumerFilter, u32>,
+    has_lag: bool,
+    selecting_since: BTreeMap<RequestId, Timestamp>,
+}
+
+impl Waiting {
+    fn add(
+        &mut self,
+        (id, get): (RequestId, &PendingGet),
+        (load, aged): (&mut Load, Sequence),
+        (transactions, demand, draft): (&Transactions, &Demand, &Draft),
+        now: Timestamp,
+    ) {
+        // The get of a consumer that prefetches also waits while the application works.
+        let unit = get.get.syncpoint.filter(|_| get.get.many.is_some());
+        let oldest = unit.and_then(|id| transactions.get(id)?.gets.keys().next());
+        self.has_lag |= oldest.is_some_and(|oldest| oldest <= aged);
+        let mut lacks_work = oldest.is_none() || !is_within(load.available_at, UNSETTLED_IDLE, now);
+        if oldest.is_some() && get.walk.is_some() {
+            // The messages for other selectors say nothing about this consumer.
+            let earlier = load.selecting_since.remove(&id).unwrap_or(now);
+            let since = *self.selecting_since.entry(id).or_insert(earlier);
+            lacks_work |= !is_within(Some(since), UNSETTLED_IDLE, now);
+        }
+        if takes_any_match(get) && lacks_work {
+            let filter = filter_of(get, MatchIds::default());
+            if self.idle.len() < IDLE_FILTERS_FEW || draft.has(get.queue, &filter) {
+                let consumers = demand.holders(get.queue, &filter);
+                self.idle.insert(filter, consumers);
+            }
+        }
+    }
+}
+
 /// A time ahead of `now` counts as long ago: the clock went back.
 pub(super) fn is_within(at: Option<Timestamp>, period: Duration, now: Timestamp) -> bool {
     at.is_some_and(|at| at <= now && now.since(at) < period)
@@ -76,6 +132,15 @@ impl Load {
         } else {
             Some(Readiness::Polling)
         }
+    }
+
+    fn review(&mut self, queue: &QueueState, waiting: Waiting, aged: Sequence, now: Timestamp) {
+        let first = queue.find(&Wanted::new(MatchIds::default()), None, &BTreeSet::new());
+        let is_behind = first.is_some_and(|key| key.sequence <= aged);
+        self.backlog_since = is_behind.then_some(self.backlog_since.unwrap_or(now));
+        self.selecting_since = waiting.selecting_since;
+        self.prefetch.review(queue, waiting.has_lag, now);
+        self.note_idle(waiting.idle, now);
     }
 
     /// Follows the filters of the gets that wait now, each with the number of its consumers.
@@ -161,6 +226,11 @@ impl Sharing {
         }
     }
 
+    pub(super) fn forget(&mut self, queue: ObjectId) {
+        self.suspend_scans(queue);
+        self.loads.remove(&queue);
+    }
+
     fn suspend_scans(&mut self, queue: ObjectId) {
         let from = self.ready.range((queue, ConsumerFilter::default())..);
         for scan in Vec::from_iter(from.take_while(|it| it.0 == queue).cloned()) {
@@ -181,82 +251,68 @@ impl Sharing {
 }
 
 impl Redistribution {
-    /// Finds the idle consumers and the backlogs. Returns whether either may change unnoticed.
+    /// Finds the idle consumers and the backlogs. Returns whether it has seen all.
     pub(super) fn review_sharing(
         &mut self,
         catalog: &Catalog,
         queues: &Queues,
-        others: (&Requests, &Transactions),
+        (requests, transactions): (&Requests, &Transactions),
+        (page, review, draft): (&mut Page, &mut SharingReview, &Draft),
         newest: Sequence,
         now: Timestamp,
     ) -> bool {
-        let sharing = &mut self.sharing;
+        let (sharing, demand) = (&mut self.sharing, &self.demand);
         let over =
             (sharing.aging).take_if(|(_, since)| !is_within(Some(*since), SHARE_PATIENCE, now));
-        sharing.aged = over.map_or(sharing.aged, |(newest, _)| newest);
-        sharing.ready.clear();
-        let mut before = std::mem::take(&mut sharing.loads);
+        let aged = over.map_or(sharing.aged, |(newest, _)| newest);
+        sharing.aged = aged;
         if self.is_suspended || !catalog.acts_as_one() {
-            return false;
+            sharing.ready.clear();
+            sharing.loads.clear();
+            return true;
         }
-        let read = self.demand.queues().filter_map(|id| queues.get(id));
-        let read: Vec<&QueueState> = read.filter(|q| serves_waiting(catalog, q)).collect();
-        let mut is_unsettled = false;
-        for queue in read {
-            let mut load = before.remove(&queue.id()).unwrap_or_default();
-            let first = queue.find(&Wanted::new(MatchIds::default()), None, &BTreeSet::new());
-            let is_behind = first.is_some_and(|key| key.sequence <= self.sharing.aged);
-            load.backlog_since = is_behind.then_some(load.backlog_since.unwrap_or(now));
-            self.review_consumers(queue, &mut load, others, now);
-            if queue.depth() > 0 && newest > self.sharing.aged {
+        let mut reviewed = Vec::new();
+        let read = |rest| demand.queues(rest).map(|id| (id, queues.get(id)));
+        let is_complete = page.visit_nested(
+            &mut review.queues,
+            read,
+            |page, (mark, waiting), id, queue| {
+                let Some(queue) = queue.filter(|q| serves_waiting(catalog, q)) else {
+                    sharing.forget(*id);
+                    return true;
+                };
+                let load = sharing.loads.entry(*id).or_default();
+                let add = |_: &WaiterKey, id: RequestId| {
+                    if let Some(Pending::Get(get)) = requests.get(id) {
+                        waiting.add(
+                            (id, &**get),
+                            (&mut *load, aged),
+                            (transactions, demand, draft),
+                            now,
+                        );
+                    }
+                };
+                if !page.visit(mark, |rest| queue.waiters().range(rest), add) {
+                    return false;
+                }
+                load.review(queue, std::mem::take(waiting), aged, now);
+                review.is_unsettled |=
+                    queue.depth() > 0 || load.idle.values().any(|i| i.busy_since.is_some());
+                reviewed.push(queue);
+                true
+            },
+        );
+        for queue in reviewed {
+            if queue.depth() > 0 && newest > aged {
                 self.sharing.aging.get_or_insert((newest, now));
             }
-            is_unsettled |= queue.depth() > 0 || load.idle.values().any(|i| i.busy_since.is_some());
-            if is_behind {
+            if self.sharing.has_backlog(queue.id()) {
                 self.peers.refund(queue.name(), now);
             }
-            self.sharing.loads.insert(queue.id(), load);
+            self.sharing.suspend_scans(queue.id());
             self.aim_sharing(queue);
         }
-        is_unsettled
-    }
-
-    fn review_consumers(
-        &self,
-        queue: &QueueState,
-        load: &mut Load,
-        (requests, transactions): (&Requests, &Transactions),
-        now: Timestamp,
-    ) {
-        let mut earlier = std::mem::take(&mut load.selecting_since);
-        let is_dry = !is_within(load.available_at, UNSETTLED_IDLE, now);
-        let (mut idle, mut has_lag) = (BTreeMap::new(), false);
-        for id in queue.waiters().in_order() {
-            let Some(Pending::Get(get)) = requests.get(id) else {
-                continue;
-            };
-            // The get of a consumer that prefetches also waits while the application works.
-            let unit = get.get.syncpoint.filter(|_| get.get.many.is_some());
-            let held = unit
-                .and_then(|id| transactions.get(id))
-                .map(|unit| &unit.gets);
-            let oldest = held.and_then(|held| held.keys().next());
-            has_lag |= oldest.is_some_and(|oldest| oldest <= self.sharing.aged);
-            let mut lacks_work = oldest.is_none() || is_dry;
-            if oldest.is_some() && get.walk.is_some() {
-                // The messages for other selectors say nothing about this consumer.
-                let since = earlier.remove(&id).unwrap_or(now);
-                load.selecting_since.insert(id, since);
-                lacks_work |= !is_within(Some(since), UNSETTLED_IDLE, now);
-            }
-            if takes_any_match(get) && lacks_work {
-                let filter = filter_of(get, MatchIds::default());
-                let consumers = self.demand.holders(queue.id(), &filter);
-                idle.insert(filter, consumers);
-            }
-        }
-        load.prefetch.review(queue, has_lag, now);
-        load.note_idle(idle, now);
+        is_complete
     }
 
     /// Gives a queue with a backlog a scan for each idle filter of the other members.

@@ -566,3 +566,38 @@ fn regression_a_get_by_sequence_number_takes_its_group_from_a_busy_consumer() {
     }
     assert_eq!(busy.waiting(), [2, 0, 0]);
 }
+
+#[test]
+fn a_review_in_pages_announces_all_consumers_and_notices_those_that_leave_meanwhile() {
+    let mut bench = bench();
+    bench.w.is_checked = false;
+    let attributes = [("MAXHANDS", AttributeValue::Number(9_999))]
+        .into_iter()
+        .collect();
+    bench.apply(
+        "QM1",
+        ferrymq_objects::Action::AlterQueueManager { attributes },
+    );
+    let consumers = 2 * crate::work::Page::ENTRIES;
+    let wait_until = bench.w.until(Duration::from_secs(60));
+    for _ in 0..consumers {
+        let get = Get {
+            wait_until,
+            ..open(&mut bench)
+        };
+        bench.w.ask(C2, Request::Get(get));
+    }
+    pass(&mut bench, Duration::from_secs(2));
+    let offer = presence(&mut bench).offers[&queue_name("U")].clone();
+    assert!(offer.idle.values().map(|it| it.1 as usize).eq([consumers]));
+
+    bench.w.put(put("U", "starts a review"));
+    pass(&mut bench, 3 * PRESENCE_INTERVAL);
+    assert_eq!(
+        bench.w.engine.next_tick(),
+        bench.w.until(Duration::from_millis(1))
+    );
+    bench.w.disconnect(C2);
+    pass(&mut bench, Duration::from_secs(2));
+    assert!(presence(&mut bench).offers.is_empty());
+}
