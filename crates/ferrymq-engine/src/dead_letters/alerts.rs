@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use ferrymq_deadletter::{Sample, Watch};
-use ferrymq_types::{ObjectId, Position, Sequence, Timestamp};
+use ferrymq_types::{ObjectId, Sequence, Timestamp};
 
 use super::DeadLetters;
-use crate::api::{Event, REMOVED_QUEUE, RaisedAlert, Reply, Step};
+use crate::api::{Event, REMOVED_QUEUE, RaisedAlert, Step};
 use crate::catalog::Catalog;
 use crate::limits::ALERT_INTERVAL;
 use crate::queues::{Attended, QueueState, Queues};
-use crate::work::{BTreeMap, BTreeSet};
+use crate::work::{BTreeMap, Bookmark, Page};
 
 /// Queues that are watched: those that something is wrong with, or was a moment ago.
 #[derive(Debug, Default)]
@@ -18,6 +18,7 @@ pub(crate) struct Alerts {
     watches: BTreeMap<ObjectId, Watch>,
     /// When they are looked at next; `None`: there is nothing to see.
     due: Option<Timestamp>,
+    next: Bookmark<ObjectId>,
 }
 
 impl Alerts {
@@ -57,23 +58,33 @@ impl DeadLetters {
         if self.alerts.due.is_none_or(|due| due > step.now) {
             return;
         }
+        let mut mark = std::mem::take(&mut self.alerts.next);
+        if self.list_alerts(catalog, queues, step, &mut mark, &mut Vec::new()) {
+            let is_over = self.alerts.watches.is_empty();
+            self.alerts.due = (!is_over).then(|| step.now.saturating_add(ALERT_INTERVAL));
+        } else {
+            self.alerts.next = mark;
+        }
+    }
+
+    /// Evaluates a page of the watched queues, and lists the alerts that are on. Returns whether it was the last.
+    pub(crate) fn list_alerts(
+        &mut self,
+        catalog: &Catalog,
+        queues: &Queues,
+        step: &mut Step<'_>,
+        mark: &mut Bookmark<ObjectId>,
+        found: &mut Vec<RaisedAlert>,
+    ) -> bool {
         let mut policies = catalog.qmgr().redelivery.values();
         let lapses = policies.any(|policy| policy.dead_letter_expiry.is_some_and(|s| s > 0));
-        let watched = self.alerts.watches.keys();
-        let lapsing: BTreeSet<ObjectId> = watched
-            .filter(|id| {
-                let q = queues.get(**id).filter(|_| lapses);
-                q.is_some_and(|q| is_lapsing(catalog, queues, q, step.now))
-            })
-            .copied()
-            .collect();
-        let mut events = Vec::new();
-        self.alerts.watches.retain(|id, watch| {
+        let mut over = Vec::new();
+        let evaluate = |id: &ObjectId, watch: &mut Watch| {
             let Some(q) = queues.get(*id) else {
-                return false;
+                return over.push(*id);
             };
             let sample = Sample {
-                lapsing: lapsing.contains(id),
+                lapsing: lapses && is_lapsing(catalog, queues, q, step.now),
                 ..q.sample()
             };
             for (alert, raised) in watch.observe(step.now, sample) {
@@ -84,36 +95,21 @@ impl DeadLetters {
                     raised,
                     dead,
                 };
-                events.push((q.last_change(), event));
+                step.report(q.last_change(), event);
             }
-            !watch.is_over()
-        });
-        let is_over = self.alerts.watches.is_empty();
-        self.alerts.due = (!is_over).then(|| step.now.saturating_add(ALERT_INTERVAL));
-        for (position, event) in events {
-            step.report(position, event);
-        }
-    }
-
-    /// The alerts that are on, by queue.
-    pub(crate) fn list_alerts(
-        &mut self,
-        catalog: &Catalog,
-        queues: &Queues,
-        step: &mut Step<'_>,
-    ) -> (Position, Reply) {
-        self.alerts.hasten();
-        self.look_at_queues(catalog, queues, step);
-        let watches = self.alerts.watches.iter();
-        let raised = watches.filter_map(|(id, watch)| Some((queues.get(*id)?, watch)));
-        let raised = raised.flat_map(|(q, watch)| {
-            watch.raised().map(|(alert, since)| RaisedAlert {
+            found.extend(watch.raised().map(|(alert, since)| RaisedAlert {
                 queue: q.name().clone(),
                 alert,
                 since,
-            })
-        });
-        (Position::ZERO, Reply::Alerts(raised.collect()))
+            }));
+            over.extend(watch.is_over().then_some(*id));
+        };
+        let watches = &mut self.alerts.watches;
+        let has_ended = Page::new().visit(mark, |rest| watches.range_mut(rest), evaluate);
+        for id in over {
+            self.alerts.watches.remove(&id);
+        }
+        has_ended
     }
 
     /// A message stays on a queue since it would go in circles: operators are told.

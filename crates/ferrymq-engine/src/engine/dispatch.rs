@@ -10,7 +10,7 @@ use super::queries::{Pass, Query};
 use super::receiver::Discard;
 use crate::api::{
     Answer, AttributedCause, ClientReply, ClientRequest, ConnectionId, Failure, Put, Reply,
-    Request, RequestId, Settlement, Source, Step,
+    Request, RequestId, Settlement, Source, Step, TopicRequest,
 };
 use crate::channels::PartnerState;
 use crate::dead_letters::accept_foreign_record;
@@ -95,7 +95,15 @@ impl Engine {
                 return self.redistribution.watch(step, id, known.as_ref());
             }
             Request::Client(ClientRequest::Topics(request)) => {
-                return subscription_handler!(self).topic_request(step, id, connection, *request);
+                let query = if let TopicRequest::Promise(to) = &*request {
+                    Query::Promise(to.clone(), Default::default())
+                } else if matches!(*request, TopicRequest::Strays) {
+                    Query::Strays(Pass::default())
+                } else {
+                    return subscription_handler!(self)
+                        .topic_request(step, id, connection, *request);
+                };
+                return self.query(step, id, connection, query);
             }
             Request::Client(
                 request @ (ClientRequest::Flush(_)
@@ -104,6 +112,9 @@ impl Engine {
             ) => return self.start_flush(step, (id, connection), request),
             Request::Client(ClientRequest::Uncommitted) => {
                 return self.query(step, id, connection, Query::Uncommitted(Pass::default()));
+            }
+            Request::Client(ClientRequest::MoveCounts) => {
+                return self.query(step, id, connection, Query::MoveCounts(Pass::default()));
             }
             Request::Client(request) => self.client_request(step, connection, request),
             // These may wait; they answer by themselves.
@@ -256,9 +267,9 @@ impl Engine {
                 self.jobs.control_job(&mut self.journal, step, id, control)
             }
             Request::Jobs => Ok(self.jobs.list_jobs()),
-            Request::Alerts => Ok(self
-                .dead_letters
-                .list_alerts(&self.catalog, &self.queues, step)),
+            Request::Alerts => {
+                return self.query(step, id, connection, Query::Alerts(Pass::default()));
+            }
             Request::Clear { queue, who } => {
                 match queue_admin_handler!(self).clear(step, id, &queue, &who) {
                     Ok(()) => return,
@@ -581,6 +592,7 @@ impl Engine {
             ClientRequest::WatchPresence(_)
             | ClientRequest::Topics(_)
             | ClientRequest::Uncommitted
+            | ClientRequest::MoveCounts
             | ClientRequest::Flush(_)
             | ClientRequest::FlushPaused
             | ClientRequest::SendQueue { .. } => Err(ReasonCode::UNEXPECTED_ERROR.into()),
@@ -622,7 +634,6 @@ impl Engine {
             ClientRequest::ArrivedAfter(position, names) => Ok(self.arrived_after(position, names)),
             ClientRequest::StatisticsOf(name) => Ok(status_handler!(self).statistics_of(&name)),
             ClientRequest::FindDynamic(names) => Ok(status_handler!(self).find_dynamic(&names)),
-            ClientRequest::MoveCounts => Ok(self.move_counts()),
             ClientRequest::RenameHiddenQueues => Ok(self.rename_hidden_queues(step)),
             ClientRequest::Restore { queue, got } => {
                 Ok((move_handler!(self).restore(step, queue, got), Reply::Done))

@@ -6,16 +6,20 @@ use std::ops::Bound::{Excluded, Included};
 use std::sync::Arc;
 
 use ferrymq_objects::{LocalQueue, QueueManager};
-use ferrymq_types::{MessageId, ObjectId, Position, QueueName, Sequence, UnitOfWorkId};
+use ferrymq_types::{
+    MessageId, ObjectId, Position, QueueManagerName, QueueName, ReasonCode, Sequence, Timestamp,
+    UnitOfWorkId,
+};
 
 use super::Engine;
 use crate::api::{
     ClientReply, ConnectionId, DeadGroup, DeadGroupPlace, DeadLetterReply, DeadQueueStatistics,
-    DumpItem, HandleId, OpenOptions, QueueStatistics, Reply, RequestId, Step, TopicStatus,
+    DumpItem, HandleId, MoveCounts, OpenOptions, QueueStatistics, RaisedAlert, Reply, RequestId,
+    Step, TopicReply, TopicStatus,
 };
 use crate::handlers::status::status_handler;
 use crate::queues::MessageBookmark;
-use crate::topics::TopicBookmark;
+use crate::topics::{PromiseDraft, TopicBookmark};
 use crate::work::{self, BTreeSet, Bookmark, VecDeque};
 
 /// Where a query continues, and what it has found.
@@ -44,6 +48,10 @@ pub(super) enum Query {
     DeadTotals(Pass<Bookmark<ObjectId>, BTreeMap<QueueName, DeadQueueStatistics>>),
     RetrySources(Pass<Bookmark<ObjectId>, Vec<QueueName>>),
     AffectedBy(Arc<QueueManager>, Pass<Bookmark<ObjectId>, [Depths; 2]>),
+    Alerts(Pass<Bookmark<ObjectId>, Vec<RaisedAlert>>),
+    MoveCounts(Pass<Bookmark<ObjectId>, work::BTreeMap<QueueName, MoveCounts>>),
+    Strays(Pass<Bookmark<u64>, Vec<String>>),
+    Promise(QueueManagerName, PromiseDraft),
 }
 
 impl Query {
@@ -75,7 +83,7 @@ struct Running {
     refilled: BTreeSet<ObjectId>,
 }
 
-/// The queries that need further pages. They take turns.
+/// The queries that need further pages. The oldest goes first, so only one holds a large result.
 #[derive(Debug, Default)]
 pub(super) struct Queries(VecDeque<Running>);
 
@@ -94,23 +102,27 @@ impl Engine {
         query: Query,
     ) {
         self.note_refilled();
-        self.run_query(
-            step,
-            Running {
-                id,
-                connection,
-                query,
-                position: Position::ZERO,
-                refilled: BTreeSet::new(),
-            },
-        );
+        let running = Running {
+            id,
+            connection,
+            query,
+            position: Position::ZERO,
+            refilled: BTreeSet::new(),
+        };
+        if let Some(running) = self.run_query(step, running) {
+            self.queries.0.push_back(running);
+        }
+        self.note_refilled();
     }
 
     pub(super) fn continue_queries(&mut self, step: &mut Step<'_>) {
         self.note_refilled();
-        if let Some(running) = self.queries.0.pop_front() {
-            self.run_query(step, running);
+        if let Some(running) = self.queries.0.pop_front()
+            && let Some(running) = self.run_query(step, running)
+        {
+            self.queries.0.push_front(running);
         }
+        self.note_refilled();
     }
 
     /// Ends queries without an answer.
@@ -119,6 +131,7 @@ impl Engine {
         self.note_refilled();
     }
 
+    /// Passes the refilled queues to the running queries, and has queues watched as long as there are some.
     fn note_refilled(&mut self) {
         let refilled = self.queues.take_refilled(self.queries.are_running());
         for running in &mut self.queries.0 {
@@ -128,24 +141,33 @@ impl Engine {
         }
     }
 
-    fn run_query(&mut self, step: &mut Step<'_>, mut running: Running) {
-        if self.read_page(&mut running) {
-            step.reply(
-                running.id,
-                running.position,
-                Ok(self.reply_to(running.query)),
-            );
-        } else {
-            self.queries.0.push_back(running);
+    /// Returns the query if it needs another page.
+    fn run_query(&mut self, step: &mut Step<'_>, mut running: Running) -> Option<Running> {
+        if !self.read_page(step, &mut running) {
+            return Some(running);
         }
-        self.note_refilled();
+        let reply = self.reply_to(running.query, step.now);
+        step.reply(running.id, running.position, reply.map_err(Into::into));
+        None
     }
 
     /// Returns whether it was the last.
-    fn read_page(&self, running: &mut Running) -> bool {
+    fn read_page(&mut self, step: &mut Step<'_>, running: &mut Running) -> bool {
         let (catalog, bodies, queues) = (&self.catalog, &self.bodies, &self.queues);
         let (status, position) = (status_handler!(self), &mut running.position);
         match &mut running.query {
+            Query::Alerts(Pass { mark, found }) => self
+                .dead_letters
+                .list_alerts(catalog, queues, step, mark, found),
+            Query::MoveCounts(Pass { mark, found }) => {
+                self.redistribution.counts(queues, mark, found)
+            }
+            Query::Strays(Pass { mark, found }) => self.topics.strays(catalog, mark, found),
+            Query::Promise(_, draft) => {
+                // Only a subscription whose end is durable may be left out.
+                *position = self.journal.position();
+                self.topics.draft_promise(draft)
+            }
             Query::Statistics(beginning, Pass { mark, found }) => {
                 status.statistics_by_prefix(beginning, &running.refilled, mark, found, position)
             }
@@ -176,8 +198,19 @@ impl Engine {
         }
     }
 
-    fn reply_to(&self, query: Query) -> Reply {
-        match query {
+    fn reply_to(&mut self, query: Query, now: Timestamp) -> Result<Reply, ReasonCode> {
+        Ok(match query {
+            Query::Alerts(pass) => Reply::Alerts(pass.found),
+            Query::MoveCounts(pass) => {
+                Reply::Client(ClientReply::MoveCounts(pass.found.into_inner()))
+            }
+            Query::Strays(pass) => {
+                Reply::Client(ClientReply::Topics(TopicReply::Names(pass.found)))
+            }
+            Query::Promise(to, draft) => {
+                let wanted = self.topics.promise(&self.catalog, to, draft, now)?;
+                Reply::Client(ClientReply::Topics(TopicReply::Hashes(wanted)))
+            }
             Query::Statistics(_, pass) => Reply::Queues(pass.found),
             Query::DynamicQueues(pass) => Reply::DynamicQueues(pass.found),
             Query::OpenQueues(pass) => Reply::OpenQueues(pass.found),
@@ -198,6 +231,6 @@ impl Engine {
                 with_dead.extend(others);
                 DeadLetterReply::Depths(with_dead).into()
             }
-        }
+        })
     }
 }

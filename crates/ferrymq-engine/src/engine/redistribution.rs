@@ -96,11 +96,6 @@ impl Engine {
         )
     }
 
-    pub(super) fn move_counts(&self) -> (Position, Reply) {
-        let counts = ClientReply::MoveCounts(self.redistribution.counts(&self.queues).into_inner());
-        (Position::ZERO, Reply::Client(counts))
-    }
-
     pub(super) fn pause_moves(
         &mut self,
         operation: u64,

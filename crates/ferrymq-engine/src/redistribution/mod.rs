@@ -34,7 +34,7 @@ use crate::catalog::Catalog;
 use crate::limits::{MOVE_REST, MOVE_WINDOW, PRESENCE_DELAY, PRESENCE_INTERVAL, SHARE_PATIENCE};
 use crate::queues::{QueueState, Queues, Woken};
 use crate::requests::PendingGet;
-use crate::work::{BTreeMap, BTreeSet};
+use crate::work::{BTreeMap, BTreeSet, Bookmark, Page};
 use announcement::Announcement;
 use demand::Demand;
 use pauses::Pauses;
@@ -300,11 +300,17 @@ impl Redistribution {
         counts.recalled = counts.recalled.saturating_add(1);
     }
 
-    pub(crate) fn counts(&self, queues: &Queues) -> BTreeMap<QueueName, MoveCounts> {
-        let counts = self.counts.iter();
-        counts
-            .filter_map(|(id, counts)| Some((queues.get(*id)?.name().clone(), *counts)))
-            .collect()
+    pub(crate) fn counts(
+        &self,
+        queues: &Queues,
+        mark: &mut Bookmark<ObjectId>,
+        found: &mut BTreeMap<QueueName, MoveCounts>,
+    ) -> bool {
+        Page::new().visit(
+            mark,
+            |rest| self.counts.range(rest),
+            |id, counts| found.extend(queues.get(*id).map(|q| (q.name().clone(), *counts))),
+        )
     }
 
     /// Whether a message of an incomplete group has waited long enough for the rest.

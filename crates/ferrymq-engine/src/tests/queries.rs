@@ -12,7 +12,7 @@ impl World {
         self.finish_query(id)
     }
 
-    fn finish_query(&mut self, id: RequestId) -> Result<Reply, Failure> {
+    pub(super) fn finish_query(&mut self, id: RequestId) -> Result<Reply, Failure> {
         while self.engine.has_paused_walks() {
             self.input(Input::Ticked);
         }

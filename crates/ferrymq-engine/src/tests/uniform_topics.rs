@@ -350,3 +350,40 @@ fn regression_a_new_subscription_gets_the_retained_publication_of_an_open_batch(
     qm2.commit(C2, unit(1));
     assert_eq!(qm2.browse_texts(&new.destination), ["1", "2"]);
 }
+
+#[test]
+fn a_promise_in_pages_misses_no_subscription_that_comes_or_changes_meanwhile() {
+    let (_, mut w) = members();
+    w.is_checked = false;
+    let count = crate::work::Page::ENTRIES + 1;
+    for n in 0..count {
+        subscribe(&mut w, &format!("S{n}"), &format!("ferry/{n}"));
+        w.disconnect(C1);
+    }
+    let promise = Request::Client(ClientRequest::Topics(Box::new(TopicRequest::Promise(
+        qmgr_name("QM1"),
+    ))));
+    let id = w.ask(C2, promise.clone());
+    subscribe(&mut w, "NEW", "ferry/new");
+    let Ok(Reply::Client(ClientReply::Topics(TopicReply::Hashes(wanted)))) = w.finish_query(id)
+    else {
+        panic!("no promise");
+    };
+    assert_eq!(
+        wanted.len(),
+        count + 2,
+        "with NEW and retained publications"
+    );
+
+    w.disconnect(C1);
+    let id = w.ask(C2, promise);
+    ask(
+        &mut w,
+        TopicRequest::Rename("S0".to_owned(), "R".to_owned()),
+    )
+    .unwrap();
+    assert_eq!(
+        w.finish_query(id).unwrap_err().reason,
+        ReasonCode::CALL_IN_PROGRESS
+    );
+}

@@ -23,8 +23,8 @@ use std::sync::Arc;
 
 use ferrymq_objects::{QueueManager, TopicAttributes, TopicTree};
 use ferrymq_types::{
-    ObjectId, Position, Properties, QueueManagerName, ReasonCode, Sequence, SubscriptionRow,
-    Timestamp,
+    Home, HomeKey, ObjectId, Position, Properties, QueueManagerName, ReasonCode, Sequence,
+    SubscriptionRow, Timestamp,
 };
 
 use crate::api::{ConnectionId, HandleId, PublisherStatus, SubscriptionStatus, TopicStatus};
@@ -44,7 +44,7 @@ pub(crate) use names::{
     topic_of_arrival,
 };
 pub use names::{TEMPORARY_TOPIC_PREFIX, is_temporary_topic};
-pub(crate) use promises::other_members;
+pub(crate) use promises::{PromiseDraft, other_members};
 pub use promises::{hears_cluster, lacks_receiver, spans_cluster};
 pub(crate) use retained::{PERSISTENCE_PROPERTY, VERSION_PROPERTY, version_of};
 pub(crate) use subscription::{Origin, Subscription, UNNAMED};
@@ -162,6 +162,35 @@ impl Topics {
             |rest| self.handles.range(rest),
             add_publisher,
         ) && self.list_retained_topics(queues, &mut page, &mut mark.retained, &mut status.retained)
+    }
+
+    /// Lists the subscriptions that need a home on this member and lack one.
+    pub(crate) fn strays(
+        &self,
+        catalog: &Catalog,
+        mark: &mut Bookmark<u64>,
+        found: &mut Vec<String>,
+    ) -> bool {
+        let (Some(homes), qmgr) = (catalog.homes(), catalog.qmgr()) else {
+            return true;
+        };
+        let is_elsewhere =
+            |home: &Home| *home.member() != qmgr.attributes.name && home.successor().is_none();
+        let is_stray = |s: &Subscription| {
+            let key = HomeKey::Subscription(s.name().to_owned());
+            let client = s
+                .client_id()
+                .and_then(|id| homes.get(&HomeKey::ClientId(id.to_owned())));
+            !s.has_ended()
+                && (s.is_durable() || s.jms.as_ref().is_some_and(|jms| jms.shared))
+                && (homes.get(&key).is_none_or(is_elsewhere) || client.is_some_and(is_elsewhere))
+                && spans_cluster(qmgr, &s.terms)
+        };
+        Page::new().visit(
+            mark,
+            |rest| self.subscriptions.range(rest),
+            |_, s| found.extend(is_stray(s).then(|| s.name().to_owned())),
+        )
     }
 
     /// The attributes that a topic has or inherits.

@@ -16,7 +16,7 @@ use super::Topics;
 use super::matching::TopicPattern;
 use crate::api::{ClientReply, ConnectionId, Reply, RequestId, Step, TopicReply};
 use crate::catalog::Catalog;
-use crate::work::{BTreeMap, BTreeSet};
+use crate::work::{BTreeMap, BTreeSet, Bookmark, Page};
 
 /// How long a promise binds its member, from when it is made.
 const TERM: Duration = Duration::from_secs(3);
@@ -45,6 +45,30 @@ pub(super) struct Promises {
     /// Something was published to the cluster since the last promises were asked for.
     are_wanted: bool,
     watcher: Option<RequestId>,
+    /// The highest number that a subscription has had, and how often one was added that did not raise it.
+    newest: u64,
+    refiled: u64,
+}
+
+impl Promises {
+    pub(super) const fn note_subscription(&mut self, number: u64) {
+        if number > self.newest {
+            self.newest = number;
+        } else {
+            self.refiled = self.refiled.wrapping_add(1);
+        }
+    }
+}
+
+/// The topics of a promise, as far as they have been listed.
+#[derive(Debug, Default)]
+pub(crate) struct PromiseDraft {
+    next: Bookmark<u64>,
+    wanted: Vec<u64>,
+    /// The same, to find repeats.
+    listed: BTreeSet<u64>,
+    /// As at its first page. A subscription that is added behind the bookmark would be missing.
+    refiled: Option<u64>,
 }
 
 /// The other members of the uniform cluster; none until every node knows homes.
@@ -135,20 +159,37 @@ impl Topics {
         });
     }
 
+    /// Lists a page of topics. Returns whether [`Self::promise`] is to follow, in the same step.
+    pub(crate) fn draft_promise(&self, draft: &mut PromiseDraft) -> bool {
+        draft.refiled.get_or_insert(self.promises.refiled);
+        self.subscriptions.len() > LISTED_MAX
+            || Page::new().visit(
+                &mut draft.next,
+                |rest| self.subscriptions.range(rest),
+                |_, s| {
+                    let hash = xxh3_64(s.pattern.root().as_bytes());
+                    if draft.listed.insert(hash) {
+                        draft.wanted.push(hash);
+                    }
+                },
+            )
+    }
+
     pub(crate) fn promise(
         &mut self,
         catalog: &Catalog,
         to: QueueManagerName,
+        draft: PromiseDraft,
         now: Timestamp,
     ) -> Result<Vec<u64>, ReasonCode> {
         if !self.promises.expecting.is_empty()
+            || draft.refiled != Some(self.promises.refiled)
             || self.subscriptions.len() > LISTED_MAX
             || !other_members(catalog).contains(&to)
         {
             return Err(ReasonCode::CALL_IN_PROGRESS);
         }
-        let roots = self.subscriptions.values().map(|s| s.pattern.root());
-        let mut wanted: BTreeSet<u64> = roots.map(|root| xxh3_64(root.as_bytes())).collect();
+        let mut wanted = draft.wanted;
         let own = &catalog.qmgr().attributes;
         if own
             .uniform_cluster()
@@ -157,11 +198,11 @@ impl Topics {
             // Its channels must run dry for a hand-over. It catches up before its next subscription.
             self.exchanged.clear();
         } else {
-            wanted.insert(ALL_RETAINED);
+            wanted.push(ALL_RETAINED);
         }
         self.promises.made.retain(|_, until| *until > now);
         self.promises.made.insert(to, now.saturating_add(TERM));
-        Ok(wanted.into_iter().collect())
+        Ok(wanted)
     }
 
     pub(crate) fn trust(&mut self, member: QueueManagerName, wanted: Vec<u64>) {

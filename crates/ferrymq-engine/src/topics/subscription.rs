@@ -260,6 +260,7 @@ impl Topics {
                 self.ending.insert((at, number));
             }
         }
+        self.promises.note_subscription(number);
         self.subscriptions.insert(number, subscription);
     }
 

@@ -2,7 +2,7 @@
 
 use ferrymq_objects::{Attributes, KeptKind, KeptName, Queue};
 use ferrymq_types::{
-    AccountReason, Change, Home, HomeKey, Position, ReasonCode, Sequence, SubscriptionRow,
+    AccountReason, Change, HomeKey, Position, ReasonCode, Sequence, SubscriptionRow,
 };
 
 use super::SubscriptionHandler;
@@ -41,14 +41,10 @@ impl SubscriptionHandler<'_> {
             TopicRequest::SendRetained(member, listed) => {
                 return self.send_retained(step, id, connection, member, listed);
             }
-            TopicRequest::Promise(to) => match self.topics.promise(self.catalog, to, step.now) {
-                // Only a subscription whose end is durable may be left out.
-                Ok(wanted) => Ok((
-                    self.journal.position(),
-                    at_once(TopicReply::Hashes(wanted)).1,
-                )),
-                Err(reason) => Err(reason.into()),
-            },
+            // They are queries, so the caller has taken them.
+            TopicRequest::Promise(_) | TopicRequest::Strays => {
+                Err(ReasonCode::UNEXPECTED_ERROR.into())
+            }
             TopicRequest::Trust(member, wanted) => {
                 self.topics.trust(member, wanted);
                 Ok(done())
@@ -75,7 +71,6 @@ impl SubscriptionHandler<'_> {
                 .check_room(&topic)
                 .map(|()| done())
                 .map_err(Failure::from),
-            TopicRequest::Strays => Ok(at_once(TopicReply::Names(self.strays()))),
             TopicRequest::Find(name) => self.export(&name),
             TopicRequest::Detach(name) => {
                 self.topics.detach_for_move(connection, &name);
@@ -154,25 +149,6 @@ impl SubscriptionHandler<'_> {
         queue
             .and_then(|(id, _)| self.queues.get(*id))
             .map_or(0, |queue| queue.depth())
-    }
-
-    fn strays(&self) -> Vec<String> {
-        let (Some(homes), qmgr) = (self.catalog.homes(), self.catalog.qmgr()) else {
-            return Vec::new();
-        };
-        let is_elsewhere =
-            |home: &Home| *home.member() != qmgr.attributes.name && home.successor().is_none();
-        let is_stray = |s: &&Subscription| {
-            let key = HomeKey::Subscription(s.name().to_owned());
-            let client = s
-                .client_id()
-                .and_then(|id| homes.get(&HomeKey::ClientId(id.to_owned())));
-            (s.is_durable() || s.jms.as_ref().is_some_and(|jms| jms.shared))
-                && (homes.get(&key).is_none_or(is_elsewhere) || client.is_some_and(is_elsewhere))
-                && spans_cluster(qmgr, &s.terms)
-        };
-        let all = self.topics.subscriptions().map(|(_, s)| s);
-        all.filter(is_stray).map(|s| s.name().to_owned()).collect()
     }
 
     fn export(&self, name: &str) -> Answer {
