@@ -15,6 +15,8 @@ pub(crate) struct HomeView {
     objects: Arc<QueueManager>,
     ordered: BTreeSet<QueueName>,
     has_homeless_queue: bool,
+    /// The rows of `table` that have a successor.
+    moving: HomeTable,
 }
 
 impl HomeView {
@@ -25,6 +27,12 @@ impl HomeView {
         objects: Arc<QueueManager>,
         before: Option<&Self>,
     ) -> Self {
+        let mut moving = before.map(|it| it.moving.clone()).unwrap_or_default();
+        let earlier = before.map(|it| Arc::clone(&it.table)).unwrap_or_default();
+        for key in table.changed_since(&earlier) {
+            let home = table.get(key).filter(|it| it.successor().is_some());
+            moving.set(key.clone(), home.cloned());
+        }
         let is_ordered =
             |queue: &Queue| matches!(queue, Queue::Local(q) if objects.is_ordered_in_cluster(q));
         let before = before.filter(|it| {
@@ -48,6 +56,7 @@ impl HomeView {
             table,
             objects,
             ordered,
+            moving,
         }
     }
 
@@ -57,6 +66,10 @@ impl HomeView {
 
     pub(crate) const fn table(&self) -> &Arc<HomeTable> {
         &self.table
+    }
+
+    pub(crate) const fn moving(&self) -> &HomeTable {
+        &self.moving
     }
 
     pub(crate) const fn objects(&self) -> &Arc<QueueManager> {

@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ferrymq_engine::{ClientRequest, Failure, HomeUse, QueueStatistics, Reply, Request};
+use ferrymq_objects::HomeTable;
 use ferrymq_types::{
     Home, HomeChange, HomeKey, HomeState, QueueManagerName, QueueName, ReasonCode,
 };
@@ -41,7 +42,17 @@ pub(crate) type Row = (HomeKey, Home);
 
 /// The rows that fit, of names that a member must pass on before it leaves.
 pub(crate) fn rows(homes: &Homes, fits: impl Fn(&Home) -> bool) -> Vec<Row> {
-    let table = homes.table().unwrap_or_default();
+    rows_of(&homes.table().unwrap_or_default(), fits)
+}
+
+/// As [`rows`], of those that have a successor. It does not pass the others.
+fn moving_rows(homes: &Homes, fits: impl Fn(&Home) -> bool) -> Vec<Row> {
+    let view = homes.handle().homes().view();
+    view.map(|it| rows_of(it.moving(), fits))
+        .unwrap_or_default()
+}
+
+fn rows_of(table: &HomeTable, fits: impl Fn(&Home) -> bool) -> Vec<Row> {
     let found = table.iter().filter(|(key, home)| {
         matches!(
             key,
@@ -76,7 +87,7 @@ pub(crate) async fn run(homes: Homes) {
     loop {
         let has_homeless =
             (views.borrow_and_update().as_ref()).is_some_and(|it| it.has_homeless_queue());
-        let paused = rows(&homes, |it| is_paused(it) && it.successor() == Some(me));
+        let paused = moving_rows(&homes, |it| is_paused(it) && it.successor() == Some(me));
         if paused != incoming {
             (incoming, since) = (paused, Instant::now());
         }
@@ -145,7 +156,7 @@ pub(crate) async fn begin(homes: &Homes, heir: &QueueManagerName) -> Result<(), 
 /// Takes the paused names of this member to the next step, or back.
 async fn end_pause(homes: &Homes) -> Result<(), Failure> {
     let me = homes.handle().name();
-    let paused = rows(homes, |it| it.member() == me && is_paused(it));
+    let paused = moving_rows(homes, |it| it.member() == me && is_paused(it));
     let Some(index) = paused.iter().map(|(_, home)| home.revision()).max() else {
         return Ok(());
     };
@@ -204,7 +215,7 @@ async fn flush_members(homes: &Homes, index: u64) -> Result<(), Failure> {
 
 async fn send_all(homes: &Homes) -> Result<(), Failure> {
     let me = homes.handle().name();
-    let moving = rows(homes, |it| {
+    let moving = moving_rows(homes, |it| {
         it.member() == me && matches!(it.state(), HomeState::Moving(_))
     });
     let (mut changes, mut result) = (Vec::new(), Ok(()));
