@@ -1,9 +1,10 @@
-//! The cost of every request of the engine at ten times each dimension. `cargo xtask bench --only growth` prints it, and the test
-//! fails on growth that [`GROWING`] does not list.
+//! The cost of every request of the engine, and of every periodic task of the runtime, at ten times each dimension.
+//! `cargo xtask bench --only growth` prints it, and the test fails on a step that grows.
 #![allow(clippy::print_stdout, reason = "it prints its findings")]
 
 mod rig;
 mod script;
+mod tasks;
 
 use std::collections::BTreeMap;
 
@@ -21,39 +22,6 @@ const DIMENSIONS: [Dimension; 6] = [
 
 /// The smaller size. It fills the pages of the requests that work in bounded steps.
 const SIZE: u64 = 1_000;
-
-/// The rows whose largest step still grows.
-const GROWING: &[(&str, &[Dimension])] = &[
-    // They list or total what the queue manager holds.
-    (
-        "ClientRequest::Uncommitted",
-        &[Consumers, Selectors, Connections],
-    ),
-    ("DeadLetterRequest::Statistics", &[Subscriptions, Queues]),
-    ("Request::DynamicQueues", &[Subscriptions, Queues]),
-    (
-        "Request::OpenQueues",
-        &[Consumers, Selectors, Subscriptions, Queues, Connections],
-    ),
-    ("Request::TopicStatus", &[Subscriptions]),
-    // They search all queues.
-    ("DeadLetterRequest::AffectedBy", &[Subscriptions, Queues]),
-    ("DeadLetterRequest::RetrySources", &[Subscriptions, Queues]),
-    ("HandOverRequest::ProvideQueue", &[Subscriptions, Queues]),
-    ("Request::DeadGroups", &[Subscriptions, Queues]),
-    ("Request::Dump", &[Subscriptions, Queues, Connections]),
-    ("Request::FindDead", &[Subscriptions, Queues, Connections]),
-    // They check every consumer or queue after a change.
-    ("ClientRequest::SetHomes", &[Consumers, Selectors]),
-    (
-        "Input::DefinitionsChanged",
-        &[Consumers, Selectors, Subscriptions, Queues],
-    ),
-    (
-        "Input::Ticked (member's review)",
-        &[Consumers, Selectors, Subscriptions, Queues],
-    ),
-];
 
 /// For each row and dimension, the cost at [`SIZE`] and at ten times that.
 type Table = BTreeMap<String, [[Cost; 2]; DIMENSIONS.len()]>;
@@ -83,43 +51,34 @@ fn work_ratio([small, large]: &[Cost; 2]) -> f64 {
     large.entries.max(1) as f64 / small.entries.max(1) as f64
 }
 
-/// The rows that do not grow as [`GROWING`] says, with the dimensions in which they do.
-fn surprises(table: &Table) -> Vec<String> {
-    let rows = table.iter().filter_map(|(row, costs)| {
-        let grown = DIMENSIONS
-            .into_iter()
-            .zip(costs)
-            .filter(|(_, costs)| work_ratio(costs) > 1.5);
-        let grown: Vec<Dimension> = grown.map(|(dimension, _)| dimension).collect();
-        let listed = GROWING
-            .iter()
-            .filter(|(name, _)| name == row)
-            .flat_map(|(_, dimensions)| *dimensions);
-        listed
-            .ne(&grown)
-            .then(|| format!("{row} grows with {grown:?}"))
-    });
-    rows.collect()
+fn time_ratio([small, large]: &[Cost; 2]) -> f64 {
+    large.time.as_nanos().max(1) as f64 / small.time.as_nanos().max(1) as f64
+}
+
+fn violations(table: &Table) -> Vec<String> {
+    let mut found = Vec::new();
+    for (row, costs) in table {
+        let ratio_max = if row == script::ALTER_QMGR { 10.0 } else { 1.5 };
+        for (dimension, costs) in DIMENSIONS.into_iter().zip(costs) {
+            if work_ratio(costs) > ratio_max {
+                found.push(format!(
+                    "{row} grows with {dimension:?}: {:?}",
+                    costs.map(|it| it.entries)
+                ));
+            }
+        }
+    }
+    found
 }
 
 fn print(table: &Table) {
-    println!(
-        "Engine cost at {} against {SIZE}: ratio of entries in the largest step / ratio of time (target <=1.5)",
-        SIZE * 10
-    );
     let heading = DIMENSIONS.map(|it| format!("{:>14}", format!("{it:?}")));
-    println!("{:40}{}{:>12}", "", heading.concat(), "slowest us");
+    println!("{:48}{}{:>12}", "", heading.concat(), "slowest us");
     for (row, costs) in table {
-        let cells = costs.map(|it| {
-            format!(
-                "{:8.1} /{:4.1}",
-                work_ratio(&it),
-                it[1].time.div_duration_f64(it[0].time)
-            )
-        });
+        let cells = costs.map(|it| format!("{:8.1} /{:4.1}", work_ratio(&it), time_ratio(&it)));
         let slowest = costs.iter().map(|[_, large]| large.time).max();
         println!(
-            "{row:40}{}{:12}",
+            "{row:48}{}{:12}",
             cells.concat(),
             slowest.unwrap_or_default().as_micros()
         );
@@ -128,9 +87,16 @@ fn print(table: &Table) {
 
 fn check(rounds: u32) {
     let table = measure(rounds);
+    println!(
+        "The engine's largest step at {} against {SIZE}: ratio of entries / ratio of time (target <=1.5)",
+        SIZE * 10
+    );
     print(&table);
-    let surprises = surprises(&table);
-    assert!(surprises.is_empty(), "GROWING differs: {surprises:#?}");
+    println!("\nThe same for the requests of the runtime's periodic tasks");
+    print(&tasks::rows(&table));
+    tasks::print_own_work();
+    let violations = violations(&table);
+    assert!(violations.is_empty(), "{violations:#?}");
 }
 
 fn main() {
@@ -142,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_listed_requests_grow() {
+    fn no_step_grows() {
         check(1);
     }
 

@@ -2,26 +2,29 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
+use std::io::Write;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use ferrymq_engine::{
     ClientRequest, ConnectionId, Context, Effect, Engine, EngineBuilder, Failure, Get, HandleId,
-    Input, InputUse, JmsSubscription, Object, ObjectName, OpenOptions, Put, PutOptions, Reply,
-    Request, RequestId, Source, TopicName, count_work,
+    Input, InputUse, JmsSubscription, Limits, Object, ObjectName, OpenOptions, Put, PutOptions,
+    Reply, Request, RequestId, Source, TopicName, count_work,
 };
 use ferrymq_objects::{
-    Action, Attributes, Command, Definitions, LocalQueue, ObjectKind, Queue, QueueManager,
+    Action, Attributes, Command, Definitions, HomeTable, LocalQueue, ObjectKind, Queue,
+    QueueManager, Usage,
 };
 use ferrymq_selector::Selector;
 use ferrymq_types::{
-    AttributeValue, Epoch, MessageDescriptor, ObjectId, Persistence, Position, QueueManagerId,
-    QueueName, Timestamp, UnitOfWorkId,
+    AttributeValue, Epoch, Home, HomeKey, HomeState, MessageDescriptor, ObjectId, Persistence,
+    Position, QueueManagerId, QueueName, Timestamp, UnitOfWorkId,
 };
 
 pub(crate) const MODEL: &str = "MODEL";
 pub(crate) const CHANNEL: &str = "TO.OTHER";
+const DAY: Duration = Duration::from_secs(86_400);
 const START: Timestamp = Timestamp::from_millis(1_000_000_000);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,17 +35,17 @@ pub(crate) enum Dimension {
     Consumers,
     /// Consumers of `AWAITED` that each wait for another property value.
     Selectors,
-    /// Durable, each with its own topic and managed queue.
+    /// Durable, each with its own topic, home and managed queue.
     Subscriptions,
-    /// Half defined and half dynamic.
+    /// Half as many of each kind: dynamic, with a message and a consumer, and with a dead letter.
     Queues,
     /// Each with a handle and an uncommitted put.
     Connections,
 }
 
+/// Of the largest step.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Cost {
-    /// The entries of the largest step.
     pub(crate) entries: usize,
     pub(crate) time: Duration,
 }
@@ -54,7 +57,11 @@ pub(crate) fn name<T: std::str::FromStr<Err: Debug>>(text: &str) -> T {
 pub(crate) fn attributes(kind: ObjectKind, pairs: &[(&str, &str)]) -> Attributes {
     let read = pairs.iter().map(|&(keyword, value)| {
         let spec = kind.attribute(keyword).expect("a keyword");
-        (keyword.to_owned(), spec.form.read(value).expect("a value"))
+        let value = match value {
+            "" => AttributeValue::Flag(true),
+            text => spec.form.read(text).expect("a value"),
+        };
+        (keyword.to_owned(), value)
     });
     read.collect()
 }
@@ -93,22 +100,25 @@ pub(crate) fn durable(name: &str) -> ClientRequest {
     ClientRequest::AttachSubscription(Box::new(wanted))
 }
 
-pub(crate) fn add_queue(definitions: &mut QueueManager, number: u64) {
+fn add_queue(definitions: &mut QueueManager, number: u64, usage: Usage) {
     let name: QueueName = name(&format!("Q.{number}"));
     let mut queue = LocalQueue::with_defaults(name.clone());
-    queue.base.id = ObjectId::new(1_000 + number);
+    (queue.base.id, queue.usage) = (ObjectId::new(1_000_000 + number), usage);
     definitions.queues.insert(name, Queue::Local(queue));
 }
 
-/// QM1 is a member of a uniform cluster, which adds work to several requests.
-fn definitions() -> QueueManager {
-    let define = |kind, name: &str, pairs: &[(&str, &str)]| Action::Define {
+pub(crate) fn define(kind: ObjectKind, name: &str, pairs: &[(&str, &str)]) -> Action {
+    Action::Define {
         kind,
         name: name.into(),
         attributes: attributes(kind, pairs),
         like: None,
-        replace: false,
-    };
+        replace: true,
+    }
+}
+
+/// QM1 is a member of a uniform cluster, which adds work to several requests.
+fn definitions() -> Definitions {
     let queue = |name: &str| define(ObjectKind::LocalQueue, name, &[("MAXDEPTH", "999999")]);
     let dead = [("DEADQ", AttributeValue::text("DLQ"))];
     let actions = [
@@ -161,11 +171,14 @@ fn definitions() -> QueueManager {
         apply(member, Action::AlterQueueManager { attributes });
     }
     actions.into_iter().for_each(|action| apply(1, action));
-    Arc::unwrap_or_clone(all.known_by(&name("QM1")).expect("it was created"))
+    all
 }
 
 fn variant(kind: &str, value: &impl Debug) -> String {
-    let text = format!("{value:?}");
+    let mut start = [b' '; 32];
+    // It fails when the buffer is full, which spares the rest of a large request.
+    drop(write!(start.as_mut_slice(), "{value:?}"));
+    let text = String::from_utf8_lossy(&start);
     let variant = text.split([' ', '(']).next().unwrap_or_default();
     format!("{kind}::{variant}")
 }
@@ -182,7 +195,8 @@ fn row_of(request: &Request) -> String {
 
 pub(crate) struct Rig {
     engine: Engine,
-    pub(crate) definitions: QueueManager,
+    definitions: Definitions,
+    homes: HomeTable,
     pub(crate) connection: ConnectionId,
     pub(crate) now: Timestamp,
     last_number: u64,
@@ -192,32 +206,84 @@ pub(crate) struct Rig {
 
 impl Rig {
     pub(crate) fn filled(dimension: Dimension, size: u64) -> Self {
-        let mut definitions = definitions();
-        let defined = if dimension == Dimension::Queues {
-            size / 2
-        } else {
-            0
-        };
-        (0..defined).for_each(|number| add_queue(&mut definitions, number));
-        let builder = EngineBuilder::new(
-            Arc::new(definitions.clone()),
-            Epoch::new(1),
-            Position::ZERO,
-            START,
-        );
+        let (mut definitions, me) = (definitions(), name("QM1"));
+        if dimension == Dimension::Queues {
+            let own = Arc::make_mut(
+                definitions
+                    .queue_managers
+                    .get_mut(&me)
+                    .expect("it was created"),
+            );
+            for (number, usage) in
+                (0..size).zip([Usage::Normal, Usage::DeadLetter].into_iter().cycle())
+            {
+                add_queue(own, number, usage);
+            }
+        }
+        let own = definitions.known_by(&me).expect("it was created");
+        let mut builder = EngineBuilder::new(own, Epoch::new(1), Position::ZERO, START);
+        builder.limits(Limits {
+            unit_of_work_idle_max: Some(DAY),
+            ..Limits::default()
+        });
         let mut engine = builder.finish(&mut Vec::new());
         engine.raise_command_version(Command::VERSION);
         let mut rig = Self {
             engine,
             definitions,
+            homes: HomeTable::default(),
             connection: ConnectionId(0),
             now: START,
-            last_number: size,
+            last_number: size + 100,
             costs: BTreeMap::new(),
         };
-        (defined..size).for_each(|number| rig.add(dimension, number));
+        (0..size).for_each(|number| rig.add(dimension, number));
+        rig.add_home(HomeKey::Default);
         rig.costs.clear();
+        // Otherwise the timers that are due would count in the ticks of a listing.
+        rig.tick();
         rig
+    }
+
+    pub(crate) fn definitions(&self) -> Arc<QueueManager> {
+        self.definitions
+            .known_by(&name("QM1"))
+            .expect("it was created")
+    }
+
+    pub(crate) fn apply(&mut self, row: &str, action: Action) {
+        let index = self.number();
+        let command = Command::new(
+            name("QM1"),
+            self.now,
+            u128::from(index).to_le_bytes(),
+            None,
+            action,
+        );
+        self.definitions
+            .apply(index, &command)
+            .expect("a valid command");
+        self.step(row, Input::DefinitionsChanged(self.definitions()));
+    }
+
+    pub(crate) fn add_home(&mut self, key: HomeKey) {
+        let home = Home::new(name("QM1"), HomeState::Active, self.number());
+        self.homes.set(key, Some(home));
+        let request = ClientRequest::SetHomes(Some(Arc::new(self.homes.clone())));
+        self.send_as("ClientRequest::SetHomes", Request::Client(request));
+    }
+
+    /// Lets a minute pass, and runs all pages of the work that is due then.
+    pub(crate) fn tick(&mut self) {
+        let mut due = Some(self.now.saturating_add(Duration::from_secs(61)));
+        while let Some(at) = due {
+            self.now = self.now.max(at);
+            self.input(Input::Ticked);
+            due = self
+                .engine
+                .next_tick()
+                .filter(|at| at.since(self.now) <= Duration::from_millis(1));
+        }
     }
 
     fn add(&mut self, dimension: Dimension, number: u64) {
@@ -234,9 +300,18 @@ impl Rig {
             }
             Dimension::Subscriptions => {
                 self.client(durable(&format!("s{number}")));
+                self.add_home(HomeKey::Subscription(format!("s{number}")));
             }
             Dimension::Queues => {
-                self.open(MODEL);
+                let queue = format!("Q.{number}");
+                self.put(message(&queue, None));
+                if number.is_multiple_of(2) {
+                    self.put(message(&queue, None));
+                    let (handle, _) = self.open(&queue);
+                    self.ask(Request::Get(Get::of(Source::Handle(handle))));
+                } else {
+                    self.open(MODEL);
+                }
             }
             Dimension::Connections => {
                 self.open("BUSY");
@@ -271,7 +346,7 @@ impl Rig {
         });
         let time = started.elapsed();
         let cost = self.costs.entry(row.to_owned()).or_default();
-        (cost.entries, cost.time) = (cost.entries.max(entries), cost.time + time);
+        (cost.entries, cost.time) = (cost.entries.max(entries), cost.time.max(time));
         effects
     }
 
@@ -290,12 +365,14 @@ impl Rig {
             connection: self.connection,
             requests: vec![(asked, request)],
         };
-        self.step(row, input)
-            .into_iter()
-            .find_map(|effect| match effect {
-                Effect::Reply { id, reply, .. } if id == asked => Some(reply),
-                _ => None,
-            })
+        let mut effects = self.step(row, input);
+        while self.engine.has_paused_walks() {
+            effects.extend(self.step(row, Input::Ticked));
+        }
+        effects.into_iter().find_map(|effect| match effect {
+            Effect::Reply { id, reply, .. } if id == asked => Some(reply),
+            _ => None,
+        })
     }
 
     /// For a request that may wait or be refused.
@@ -368,7 +445,7 @@ impl Rig {
         let ((handle, _), id) = (self.open_selecting("AWAITED", selector), self.unit());
         self.client(ClientRequest::BeginPrefetch { id });
         let get = Get {
-            wait_until: Some(START.saturating_add(Duration::from_secs(86_400))),
+            wait_until: Some(START.saturating_add(DAY)),
             ..Get::of(Source::Handle(handle))
         };
         let answer = self.send_as("Request::Get", Request::Get(get));

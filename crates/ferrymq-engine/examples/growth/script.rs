@@ -9,21 +9,24 @@ use ferrymq_engine::{
     Move, MoveExpiry, MoveFilter, MoveTo, Object, OpenOptions, Reply, Request, Resolution,
     SenderClaim, Settlement, Source, Subscribe, TopicReply, TopicRequest,
 };
-use ferrymq_objects::{KeptKind, ObjectKind, Usage};
+use ferrymq_objects::{Action, KeptKind, ObjectKind, Usage};
 use ferrymq_types::{
-    AccountReason, HomeKey, JobFilter, JobOrder, MessageId, QueueManagerId, ReasonCode, Sequence,
-    Timestamp, UnitOfWorkId,
+    AccountReason, AttributeValue, HomeKey, JobFilter, JobOrder, MessageId, PcfMessage,
+    QueueManagerId, ReasonCode, Sequence, Timestamp, UnitOfWorkId,
 };
 
 use crate::rig::{
-    CHANNEL, MODEL, Rig, add_queue, attributes, durable, message, name, selector, topic,
+    CHANNEL, MODEL, Rig, attributes, define, durable, message, name, selector, topic,
 };
+
+/// The row of a change that every queue must follow before the next request.
+pub(crate) const ALTER_QMGR: &str = "Input::DefinitionsChanged (ALTER QMGR)";
 
 const PARTNER: QueueManagerId = QueueManagerId::new([2; 16]);
 const ABSENT: MessageId = MessageId::new([9; 24]);
 
 pub(crate) fn round(rig: &mut Rig) {
-    let parts: [fn(&mut Rig); 12] = [
+    let parts: [fn(&mut Rig); 13] = [
         messaging,
         units,
         queues,
@@ -35,6 +38,7 @@ pub(crate) fn round(rig: &mut Rig) {
         sender,
         receiver,
         members,
+        definitions,
         events,
     ];
     for part in parts {
@@ -186,7 +190,7 @@ fn queues(rig: &mut Rig) {
 fn status(rig: &mut Rig) {
     for request in [
         Request::QueueStatistics {
-            beginning: "DEEP".to_owned(),
+            beginning: String::new(),
         },
         Request::Dump {
             after: None,
@@ -344,7 +348,7 @@ fn dead_letters(rig: &mut Rig) {
         Dead::List(Box::new(listing)),
         Dead::Locate(ids, None),
         Dead::CountStates(name("DEEP")),
-        Dead::AffectedBy(Arc::new(rig.definitions.clone())),
+        Dead::AffectedBy(rig.definitions()),
     ] {
         rig.ask(Request::DeadLetters(Box::new(request)));
     }
@@ -519,11 +523,11 @@ fn members(rig: &mut Rig) {
         HomeKey::Subscription("news".to_owned()),
         HomeKey::ClientId(who()),
     ];
+    rig.add_home(HomeKey::Input(name("AWAITED")));
     let general = [
         Client::WatchPresence(None),
         Client::SetPresence(member(), None),
         Client::SetDeleted([name("GONE")].into()),
-        Client::SetHomes(None),
         Client::HomeUse(keys),
         Client::RenameHiddenQueues,
         Client::PauseMoves(1, vec![name("DEEP")]),
@@ -559,20 +563,40 @@ fn members(rig: &mut Rig) {
     }
 }
 
+fn definitions(rig: &mut Rig) {
+    let (new, local) = (format!("NEW.{}", rig.number()), ObjectKind::LocalQueue);
+    for action in [
+        define(local, &new, &[("BOQNAME", "BACKOUT"), ("BOTHRESH", "3")]),
+        define(ObjectKind::AliasQueue, "BACKOUT", &[("TARGET", "DLQ")]),
+        define(
+            local,
+            &new,
+            &[("GET", "DISABLED"), ("TRIGGER", ""), ("INITQ", "SMALL")],
+        ),
+        define(local, "AWAITED", &[("DESCR", &new)]),
+        define(
+            ObjectKind::Kept(KeptKind::Subscription),
+            &new,
+            &[("TOPICSTR", &new), ("DEST", &new)],
+        ),
+    ] {
+        rig.apply("Input::DefinitionsChanged", action);
+    }
+    let attributes = [("DESCR", AttributeValue::text(&new))]
+        .into_iter()
+        .collect();
+    rig.apply(ALTER_QMGR, Action::AlterQueueManager { attributes });
+}
+
 fn events(rig: &mut Rig) {
-    let number = rig.number();
-    add_queue(&mut rig.definitions, number);
-    let changed = Input::DefinitionsChanged(Arc::new(rig.definitions.clone()));
-    rig.step("Input::DefinitionsChanged", changed);
+    rig.input(Input::Happened(
+        PcfMessage::event(0, 0, ReasonCode::NONE).into(),
+    ));
     rig.input(Input::SpaceChanged { puts_allowed: true });
     rig.input(Input::ChannelChanged {
         channel: name(CHANNEL),
         health: ChannelHealth::Ready,
     });
-    // A member reviews its consumers after a change. Then only the periodic tasks remain, all of which are due.
-    let review = "Input::Ticked (member's review)";
-    for row in [review, review, review, "Input::Ticked"] {
-        rig.now = rig.now.saturating_add(Duration::from_secs(61));
-        rig.step(row, Input::Ticked);
-    }
+    // A member reviews its consumers several times after a change.
+    (0..3).for_each(|_| rig.tick());
 }

@@ -1,0 +1,182 @@
+//! The periodic tasks of `ferrymq-qmgr`. The test finds the timers in its source, and fails on one that is not listed here.
+
+use crate::Table;
+use crate::rig::Dimension::{self, Connections, Consumers, Queues, Selectors, Subscriptions};
+
+/// The function with the timer, the inputs that a round gives the engine, and the dimensions that a round passes over by itself.
+/// That work is outside the engine's thread, and is not counted.
+const TASKS: &[(&str, &[&str], &[Dimension])] = &[
+    ("amqp/group::announce", &[], &[Connections]),
+    ("amqp/group::draining", &["ClientRequest::HomeUse"], &[]),
+    (
+        "balancing::run",
+        &["Request::OpenQueues"],
+        &[Consumers, Selectors, Connections],
+    ),
+    ("channels/locator::takeover", &[], &[]),
+    ("commands/receivers::maintain", &[], &[]),
+    ("connections/reload::run", &[], &[]),
+    (
+        "dynamic_queues::rename_hidden",
+        &["ClientRequest::RenameHiddenQueues"],
+        &[],
+    ),
+    ("engine_thread::submit", &["Input::SpaceChanged"], &[]),
+    ("engine_thread::wait", &["Input::Ticked"], &[]),
+    ("events::run", &[], &[]),
+    (
+        "homes/upkeep::run",
+        &["Request::OpenQueues", "ClientRequest::HomeUse"],
+        &[Consumers, Selectors, Subscriptions, Queues, Connections],
+    ),
+    ("memory/mod::watch", &[], &[]),
+    (
+        "moving::run",
+        &[
+            "ClientRequest::HomeUse",
+            "ClientRequest::FlushPaused",
+            "ClientRequest::SendQueue",
+        ],
+        &[Queues],
+    ),
+    ("node/description::publish", &[], &[]),
+    ("node/health::report_until_shutdown", &[], &[]),
+    ("node/monitor::watch_machine", &[], &[]),
+    ("node/monitor::watch_members", &[], &[]),
+    ("node/recheck::run", &[], &[Connections]),
+    ("queue_managers/supervisor::supervise", &[], &[]),
+    ("replication/definitions::report_lag", &[], &[]),
+    ("replication/other_groups::follow", &[], &[]),
+    ("replication/placement::start_replicas", &[], &[]),
+    ("replication/roles::hand_over_when_sick", &[], &[]),
+    ("replication/roles::publish", &[], &[]),
+    ("replication/roles::repairable_damage", &[], &[]),
+    ("replication/roles::wanted_successor", &[], &[]),
+    ("security::maintain", &[], &[]),
+    ("statistics::run", &["Input::Happened"], &[]),
+    (
+        "subscriptions/arrivals::run",
+        &["TopicRequest::ListEnded", "TopicRequest::ForgetEnded"],
+        &[],
+    ),
+    (
+        "subscriptions/merge::run",
+        &["TopicRequest::Strays", "TopicRequest::Unexchanged"],
+        &[],
+    ),
+    (
+        "subscriptions/promises::renew",
+        &[
+            "TopicRequest::Watch",
+            "TopicRequest::Promise",
+            "TopicRequest::Trust",
+        ],
+        &[],
+    ),
+];
+
+/// For each task, the dearest of its inputs.
+pub(crate) fn rows(inputs: &Table) -> Table {
+    let mut table = Table::new();
+    for (task, sent, _) in TASKS {
+        let row = table.entry((*task).to_owned()).or_default();
+        for input in *sent {
+            for (kept, cost) in row
+                .as_flattened_mut()
+                .iter_mut()
+                .zip(inputs[*input].as_flattened())
+            {
+                (kept.entries, kept.time) =
+                    (kept.entries.max(cost.entries), kept.time.max(cost.time));
+            }
+        }
+    }
+    table
+}
+
+pub(crate) fn print_own_work() {
+    println!("\nNot measured: the dimensions that a task passes over outside the engine");
+    for (task, _, dimensions) in TASKS.iter().filter(|it| !it.2.is_empty()) {
+        println!("{task:48}{dimensions:?}");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+    use std::path::Path;
+
+    use super::TASKS;
+
+    /// Functions whose timer is a deadline, a retry, or a wait within one operation or connection.
+    const WAITS: &str = "
+        amqp/driver::poll_move amqp/driver::poll_pause amqp/repeats::search amqp/wire::close amqp/wire::new
+        application/session::ask autoconfig/first_start::pause backup/freshness::catch_up_replica backup/mod::pace
+        backup/participant::pin backup/prepared::keep channels/locator::until_active
+        channels/receiver_task::memory_poll channels/receiver_task::next channels/requester_task::run
+        channels/saved_state::close channels/saved_state::keep_current channels/sender_task::reached
+        commands/members::close_queue commands/members::reopen_later dynamic_queues::before_creation
+        engine_thread/handle::reserve engine_thread/reads::patiently engine_thread/sync_delay::receive_before
+        engine_thread/unstored::write_batch events::over homes/claims::await_change host::pause
+        logging/buffer::write_line network::shared_connection network_thread::serve node/hosting::catch_up
+        node/hosting::propose queue_managers/supervisor::fence_and_reopen_queues queue_managers::wait_channels
+        replication/copies::local replication/definitions::check_successor replication/failover_wait::wait_for_active
+        replication/mod::check_recovery replication/mod::next_poll replication/placement::replicate_configured
+        replication/replica_task::wait security/call::wait_before_answer security/gateway::sign_in
+        services/balancing::next_move services/discovery::locate services/dlq/failover::next services/dlq/pages::wait
+        services/placement/create::wait_until services/placement/hand_over::hand_over
+        services/placement/leftovers::final_depth services/placement/moves::wait_settled
+        services/placement/survey::layout services/placement::pause services/replication::until_serving
+        store_format::follow_command_version subscriptions/joining::run subscriptions/merge::wait_for_turn
+        subscriptions/promises::withdraw_from subscriptions/transfer::disconnect_users";
+
+    fn has_timer(function: &str) -> bool {
+        let has = |words: &[&str]| words.iter().any(|word| function.contains(word));
+        has(&[
+            "sleep(",
+            "sleep_until(",
+            "time::interval",
+            "next_beat(",
+            "next_poll(",
+            ".pause().await",
+        ]) || (has(&["loop {", "  while "]) && has(&["timeout(", "timeout_at("]))
+    }
+
+    fn find_timers(directory: &Path, prefix: &str, found: &mut BTreeSet<String>) {
+        for entry in directory.read_dir().unwrap() {
+            let path = entry.unwrap().path();
+            let module = format!("{prefix}{}", path.file_stem().unwrap().display());
+            if module.contains("tests") {
+                continue;
+            }
+            if path.is_dir() {
+                find_timers(&path, &format!("{module}/"), found);
+            } else if path.extension().is_some_and(|it| it == "rs") {
+                let source = std::fs::read_to_string(path).unwrap();
+                let functions = source
+                    .split("mod tests {")
+                    .next()
+                    .unwrap()
+                    .split("fn ")
+                    .skip(1);
+                for function in functions.filter(|it| has_timer(it)) {
+                    let name = function.split(['(', '<']).next().unwrap();
+                    found.insert(format!("{module}::{name}"));
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn every_periodic_task_has_a_row() {
+        let mut found = BTreeSet::new();
+        find_timers(Path::new("../ferrymq-qmgr/src"), "", &mut found);
+        for listed in TASKS.iter().map(|it| it.0).chain(WAITS.split_whitespace()) {
+            assert!(found.remove(listed), "{listed} has no timer any more");
+        }
+        assert!(
+            found.is_empty(),
+            "add {found:?} to TASKS, or to WAITS if it is not periodic"
+        );
+    }
+}
