@@ -10,9 +10,14 @@ use ferrymq_journal::JournalOptions;
 use ferrymq_metadata::AppliedDefinitions;
 use ferrymq_objects::QueueManager;
 use ferrymq_replica::ReplicaOptions;
-use ferrymq_store::{QueueManagerStore, RecordLog as _, RecoveredRow, StoreError, StoreOptions};
+use ferrymq_store::{
+    QueueManagerStore, RecordLog as _, RecoveredRow, RowVisitor, StoreError, StoreOptions,
+    SummaryOptions,
+};
 use ferrymq_store_rocksdb::{RocksOptions, RocksRows};
-use ferrymq_types::{Epoch, ObjectId, Position, QueueManagerName, QueueName};
+use ferrymq_types::{
+    DeliveryCount, Epoch, MessageRow, ObjectId, Position, QueueManagerName, QueueName, Sequence,
+};
 use tokio::sync::{mpsc, oneshot};
 use tracing::info;
 
@@ -65,8 +70,8 @@ struct Recovery {
     closed: Vec<(ObjectId, QueueName)>,
 }
 
-impl Recovery {
-    fn visit(&mut self, mut row: RecoveredRow) -> Result<(), StoreError> {
+impl RowVisitor for Recovery {
+    fn row(&mut self, mut row: RecoveredRow) -> Result<(), StoreError> {
         self.identity.check(&row)?;
         if let RecoveredRow::Message { sequence, row, .. } = &mut row {
             self.messages = self.messages.saturating_add(1);
@@ -81,6 +86,24 @@ impl Recovery {
         Ok(())
     }
 
+    fn needs_whole_rows(&self, queue: ObjectId) -> bool {
+        self.builder.needs_whole_rows(queue) || self.identity.refuses_messages_of(queue)
+    }
+
+    fn abridged(
+        &mut self,
+        queue: ObjectId,
+        sequence: Sequence,
+        row: &mut MessageRow,
+        delivery: DeliveryCount,
+    ) {
+        self.messages = self.messages.saturating_add(1);
+        self.shifts.apply(sequence, row);
+        self.builder.message(queue, sequence, row, delivery);
+    }
+}
+
+impl Recovery {
     /// Opens the store of a single copy.
     fn open(
         &mut self,
@@ -115,11 +138,14 @@ impl Recovery {
         )
         .map_err(store_error)?;
         self.builder.limits(limits(config, journal.usage().limit));
-        let (store, opened) = QueueManagerStore::open(
+        let summaries =
+            SummaryOptions::new(EngineBuilder::can_abridge, EngineBuilder::ABRIDGING_RULE);
+        let (store, opened) = QueueManagerStore::open_summarised(
             journal,
             |recovered| RocksRows::open(&path.join("rows"), recovered, rocks_options(config)),
             store_options(storage),
-            &mut |row| self.visit(row),
+            Some(summaries),
+            self,
         )
         .map_err(store_error)?;
         KnownStores::add(data_dir, &path).map_err(store_error)?;
@@ -147,7 +173,7 @@ impl Recovery {
         self.builder.limits(limits(config, store.pressure(0).limit));
         let position = store
             .reader()
-            .dump(&mut |row| self.visit(row))
+            .dump(&mut |row| self.row(row))
             .inspect_err(|error| {
                 if matches!(error, StoreError::Corrupt { .. }) {
                     store.report_damage(error.to_string());

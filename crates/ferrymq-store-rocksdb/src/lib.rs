@@ -17,6 +17,8 @@ mod managed;
 mod ranges;
 mod rebuild;
 mod rows;
+mod summary_files;
+mod verification;
 
 pub use database::{RocksOptions, Visit};
 pub use kv::{Durability, Kv, KvBatch};

@@ -46,6 +46,7 @@ impl RocksRows {
         let mut copy = RowCopy {
             to: Self {
                 database: Database::open(to, &families(), self.database.options())?,
+                summary_list: None,
             },
             batch: RowBatch::default(),
             // `counts` stays as the journal's guard has it.

@@ -9,7 +9,7 @@ use rocksdb::{ColumnFamily, DB, SnapshotWithThreadMode, WriteBatch, WriteOptions
 use ferrymq_proto::storage_v1 as pb;
 use ferrymq_store::{
     BodyRows, Finding, Recovered, RowBatch, RowCounts, RowKey, RowRange, RowState, RowStore,
-    RowView, StoreError, Table, VisitRow, compare_with_guard,
+    RowView, StoreError, SummaryFiles, Table, VisitRow, compare_with_guard,
 };
 use ferrymq_types::Position;
 
@@ -17,6 +17,7 @@ use crate::{
     codec,
     database::{Database, Mode, RocksOptions, scan_options},
     ingestion, rebuild,
+    summary_files::LIST_KEY,
 };
 
 /// The newest format of rows that this release knows.
@@ -54,6 +55,8 @@ fn came_later(name: &str) -> bool {
 #[derive(Debug)]
 pub struct RocksRows {
     pub(crate) database: Database,
+    /// As it was found, and verified, when the store was opened for writing.
+    pub(crate) summary_list: Option<Bytes>,
 }
 
 impl RocksRows {
@@ -73,10 +76,14 @@ impl RocksRows {
         let checkpoint = recovered.guard.checkpoint;
         rebuild::finish_interrupted(directory)?;
         ingestion::finish_interrupted(directory, options)?;
+        let mut summary_list = None;
         if Database::exists(directory)? {
-            match Self::open_read_only(directory, options).and_then(|rows| rows.state()) {
-                Ok(state) => {
+            match Self::open_read_only(directory, options)
+                .and_then(|rows| Ok((rows.state()?, rows)))
+            {
+                Ok((state, rows)) => {
                     compare_with_guard(&directory.display().to_string(), &state, recovered)?;
+                    summary_list = rows.verified_summary_list();
                 }
                 // Before the first checkpoint the journal has everything, and the crash may have come while this was created.
                 Err(StoreError::Corrupt { what, .. }) if checkpoint == Position::ZERO => {
@@ -93,6 +100,7 @@ impl RocksRows {
         }
         Ok(Self {
             database: Database::open(directory, &families(), options)?,
+            summary_list,
         })
     }
 
@@ -114,6 +122,7 @@ impl RocksRows {
     fn open_read_only(directory: &Path, options: RocksOptions) -> Result<Self, StoreError> {
         Ok(Self {
             database: Database::open_read_only(directory, &families(), came_later, options)?,
+            summary_list: None,
         })
     }
 
@@ -338,6 +347,18 @@ impl RowStore for RocksRows {
                 None => out.delete_cf(family, key.as_bytes()),
             }
         }
+        if let Some(list) = batch.summary_list() {
+            let family = self.database.family(&db, STATE_FAMILY)?;
+            if list.is_empty() {
+                out.delete_cf(family, LIST_KEY);
+            } else {
+                out.put_cf(
+                    family,
+                    LIST_KEY,
+                    codec::encode(STATE_FAMILY, LIST_KEY, list),
+                );
+            }
+        }
         self.write_with_state(&db, out, state, None)
     }
 
@@ -352,6 +373,10 @@ impl RowStore for RocksRows {
 
     fn delete_ranges(&self, ranges: &[RowRange], state: &RowState) -> Result<(), StoreError> {
         self.delete_ranges_and_files(ranges, state)
+    }
+
+    fn summary_files(&self) -> Option<&dyn SummaryFiles> {
+        Some(self)
     }
 
     fn flush(&self) -> Result<(), StoreError> {

@@ -12,6 +12,7 @@ use crate::{
     deletions::{BodyDeletions, KeyChange, Ranges, extract_ranges},
     overlay::{BodyPlace, Ceilings, Frozen},
     reader::{Shared, poisoned},
+    summaries::Summaries,
 };
 
 /// The part of a checkpoint that runs off the engine's thread.
@@ -92,6 +93,11 @@ impl<S: LogSync, L: LogRead, R: RowStore> CheckpointJob<S, L, R> {
         let state = rows.state()?;
         let index = self.shared.body_index.lock().map_err(poisoned)?.take();
         let mut index = index.and_then(|(at, index)| (at == state.position).then_some(index));
+        let mut summaries = self.shared.summaries.lock().map_err(poisoned)?;
+        let messages = self.frozen.overlay.table(Table::Messages);
+        if let Some(summaries) = &mut *summaries {
+            summaries.invalidate(messages);
+        }
         let counts = if state.position == position {
             // An earlier attempt got as far as the flush.
             state.counts
@@ -113,13 +119,22 @@ impl<S: LogSync, L: LogRead, R: RowStore> CheckpointJob<S, L, R> {
             let mut deletions = BodyDeletions::plan(rows, overlay, &pieces.below, stored, index)?;
             index = deletions.index.take();
             self.write_changes(&mut pieces, deletions)?;
-            pieces.end(position)?
+            if let Some(summaries) = &mut *summaries
+                && summaries.is_sweep_due(pieces.counts.get(Table::Messages))
+            {
+                pieces.write_part()?;
+                summaries.sweep(rows, messages);
+            }
+            pieces.end(position, summaries.as_ref())?
         };
         crash_point("store.before_flush");
         rows.flush()?;
         crash_point("store.after_flush");
         self.sync.checkpoint(position, &counts)?;
         crash_point("store.after_checkpoint");
+        if let Some((summaries, files)) = summaries.as_mut().zip(rows.summary_files()) {
+            summaries.save(files);
+        }
         *self.shared.body_index.lock().map_err(poisoned)? = index.map(|index| (position, index));
         Ok(())
     }
@@ -371,12 +386,19 @@ impl<R: RowStore> Pieces<'_, R> {
     }
 
     /// The last batch: with it, and not before, the row store is at `position`.
-    fn end(mut self, position: Position) -> Result<RowCounts, StoreError> {
+    fn end(
+        mut self,
+        position: Position,
+        summaries: Option<&Summaries>,
+    ) -> Result<RowCounts, StoreError> {
         let state = RowState {
             position,
             counts: self.counts.clone(),
             counts_now: self.counts.clone(),
         };
+        if let Some(summaries) = summaries {
+            self.batch.set_summary_list(summaries.list(&state));
+        }
         self.write(&state)?;
         Ok(state.counts)
     }

@@ -7,13 +7,15 @@ use ferrymq_types::{Change, Epoch, Position, WriteSet};
 
 use crate::{
     CheckpointBacklog, CheckpointDone, CheckpointJob, LogSync, LogUsage, Reader, Record, RecordLog,
-    Recovered, RecoveredRow, RowCounts, RowStore, StoreError, Table, body,
+    Recovered, RecoveredRow, RowCounts, RowStore, RowVisitor, StoreError, SummaryOptions, Table,
+    body,
     body::Places,
     changes::{apply_changes, apply_logged, receivers_of},
     compare_with_guard, crash_point,
     overlay::{Ceilings, Frozen, Layers},
     reader::{Shared, poisoned},
-    recovery::{Visit, compare_counts, replay},
+    recovery::{Visit, WholeRows, compare_counts, replay},
+    summaries::{Span, Summaries},
 };
 
 /// Bytes of a record: a payload that is larger goes in parts, so that no more than this has to be gathered in memory at once.
@@ -156,10 +158,24 @@ impl<L: RecordLog, R: RowStore> QueueManagerStore<L, R> {
     /// [`StoreError::Corrupt`] for damage, naming the file; what `open_rows` or `visit` returned; what the disk says. Nothing
     /// that was acknowledged has been changed, except if starting the epoch failed, which may be tried again.
     pub fn open(
-        mut log: L,
+        log: L,
         open_rows: impl FnOnce(&Recovered) -> Result<R, StoreError>,
         options: StoreOptions,
         visit: &mut dyn FnMut(RecoveredRow) -> Result<(), StoreError>,
+    ) -> Result<(Self, Opened), StoreError> {
+        Self::open_summarised(log, open_rows, options, None, &mut WholeRows(visit))
+    }
+
+    /// As [`Self::open`]. With `summaries`, it reads those in place of the rows that they cover, and its checkpoints write them.
+    ///
+    /// # Errors
+    /// As [`Self::open`].
+    pub fn open_summarised(
+        mut log: L,
+        open_rows: impl FnOnce(&Recovered) -> Result<R, StoreError>,
+        options: StoreOptions,
+        summaries: Option<SummaryOptions>,
+        visit: &mut dyn RowVisitor,
     ) -> Result<(Self, Opened), StoreError> {
         crash_point("store.recovery_start");
         let recovered = log.recovered().clone();
@@ -169,7 +185,15 @@ impl<L: RecordLog, R: RowStore> QueueManagerStore<L, R> {
 
         let mut layers = Self::replayed(&log, &rows, &state, &recovered)?;
         crash_point("store.recovery_middle");
-        let row_ceilings = Self::visit(&rows, &layers, &state, visit)?;
+        let replayed = layers.active.table(Table::Messages);
+        let mut summaries = summaries
+            .zip(rows.summary_files())
+            .map(|(options, files)| Summaries::open(options, files, &state, replayed));
+        let mut no_spans = Vec::new();
+        let spans = summaries
+            .as_mut()
+            .map_or(&mut no_spans, Summaries::spans_mut);
+        let row_ceilings = Self::visit(&rows, &layers, &state, spans, visit)?;
         layers.below = row_ceilings.clone();
 
         let epoch = log.start()?;
@@ -179,6 +203,7 @@ impl<L: RecordLog, R: RowStore> QueueManagerStore<L, R> {
                 layers: RwLock::new(layers),
                 rows,
                 body_index: std::sync::Mutex::default(),
+                summaries: summaries.into(),
             }),
             options,
             row_ceilings,
@@ -218,7 +243,14 @@ impl<L: RecordLog, R: RowStore> QueueManagerStore<L, R> {
         let state = rows.state()?;
         compare_with_guard(&rows.name(), &state, recovered)?;
         let layers = Self::replayed(log, rows, &state, recovered)?;
-        Self::visit(rows, &layers, &state, visit).map(|_| ())
+        Self::visit(
+            rows,
+            &layers,
+            &state,
+            &mut Vec::new(),
+            &mut WholeRows(visit),
+        )
+        .map(|_| ())
     }
 
     /// What the log has above the rows.
@@ -258,7 +290,8 @@ impl<L: RecordLog, R: RowStore> QueueManagerStore<L, R> {
         rows: &R,
         layers: &Layers,
         state: &crate::RowState,
-        visit: &mut dyn FnMut(RecoveredRow) -> Result<(), StoreError>,
+        spans: &mut Vec<Span>,
+        visit: &mut dyn RowVisitor,
     ) -> Result<Ceilings, StoreError> {
         let mut found = (RowCounts::default(), Ceilings::default());
         rows.view(&mut |view| {
@@ -270,7 +303,7 @@ impl<L: RecordLog, R: RowStore> QueueManagerStore<L, R> {
                 counts: RowCounts::default(),
                 ceilings: Ceilings::default(),
             };
-            all.all()?;
+            all.all(spans)?;
             let (counts, mut ceilings) = (all.counts, all.ceilings);
             if let Some(key) = view.last_key(Table::Bodies)? {
                 ceilings.raise(Table::Bodies, &key);
@@ -485,7 +518,14 @@ impl<L: RecordLog, R: RowStore> QueueManagerStore<L, R> {
             position: state.position,
             ..Layers::default()
         };
-        self.row_ceilings = Self::visit(&self.shared.rows, &layers, &state, &mut |_| Ok(()))?;
+        self.row_ceilings = Self::visit(
+            &self.shared.rows,
+            &layers,
+            &state,
+            &mut Vec::new(),
+            &mut WholeRows(&mut |_| Ok(())),
+        )?;
+        *self.shared.summaries.lock().map_err(poisoned)? = None;
         layers.below = self.row_ceilings.clone();
         *self.shared.layers.write().map_err(poisoned)? = layers;
         self.checkpoint = state.position;

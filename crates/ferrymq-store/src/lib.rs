@@ -24,6 +24,7 @@ mod reader;
 mod recovery;
 mod rows;
 mod runs;
+mod summaries;
 
 pub use body::{encode_payload, stored_body_bytes};
 pub use checkpoint::{CheckpointDone, CheckpointJob};
@@ -37,10 +38,11 @@ pub use join::{Job, Opened, Pressure, QueueManagerStore, StoreOptions, body_byte
 pub use log::{Appended, Guard, LogRead, LogSync, LogUsage, Place, Record, RecordLog, Recovered};
 pub use overlay::CheckpointBacklog;
 pub use reader::Reader;
-pub use recovery::{RecoveredRow, compare_with_guard};
+pub use recovery::{RecoveredRow, RowVisitor, compare_with_guard};
 pub use rows::{
     BodyRows, RowBatch, RowCounts, RowKey, RowRange, RowState, RowStore, RowView, Table, VisitRow,
 };
+pub use summaries::{SummaryFiles, SummaryOptions};
 
 #[cfg(test)]
 mod tests;

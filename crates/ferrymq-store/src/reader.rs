@@ -12,7 +12,8 @@ use crate::{
     body::{format_error, table_file},
     body_index::BodyIndex,
     overlay::{BodyPlace, Ceilings, Found, Layers, TableOverlay},
-    recovery::Visit,
+    recovery::{Visit, WholeRows},
+    summaries::Summaries,
 };
 
 /// How often a body may move while it is read. Each time a whole checkpoint must have ended in between.
@@ -25,6 +26,8 @@ pub(crate) struct Shared<R> {
     pub(crate) rows: R,
     /// The stored bodies as of a checkpoint. The next checkpoint takes it, and returns it only if it succeeds.
     pub(crate) body_index: Mutex<Option<(Position, BodyIndex)>>,
+    /// Only checkpoints use them.
+    pub(crate) summaries: Mutex<Option<Summaries>>,
 }
 
 pub(crate) fn poisoned<T>(_: std::sync::PoisonError<T>) -> StoreError {
@@ -280,11 +283,11 @@ impl<L: LogRead, R: RowStore> Reader<L, R> {
                 rows: &self.shared.rows,
                 view,
                 above: above.each_ref(),
-                visit: &mut *visit,
+                visit: &mut WholeRows(&mut *visit),
                 counts: RowCounts::default(),
                 ceilings: Ceilings::default(),
             }
-            .all()
+            .all(&mut Vec::new())
         })?;
         Ok(position)
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::vec::IntoIter;
 
 use prost::Message as _;
+use xxhash_rust::xxh3::xxh3_64;
 
 use ferrymq_proto::storage::{FormatError, LoggedSet, StoredRow};
 use ferrymq_proto::storage_v1 as pb;
@@ -17,6 +18,7 @@ use crate::{
     body::{format_error, read_payload, table_file},
     overlay::{BodyPlace, Ceilings, TableOverlay},
     rows::VisitRow,
+    summaries::{Decoder, Span, Summarised},
 };
 
 /// A row of the store, without bodies. Counters come first, then queues, then messages in the order of queue and sequence.
@@ -63,6 +65,67 @@ pub enum RecoveredRow {
     Subscription(Box<SubscriptionRow>),
 }
 
+/// Takes the rows of a store that may have summaries.
+pub trait RowVisitor {
+    /// Takes a whole row.
+    ///
+    /// # Errors
+    /// Any error ends the recovery.
+    fn row(&mut self, row: RecoveredRow) -> Result<(), StoreError>;
+
+    /// Whether no message of this queue may be abridged. It is asked after the rows of all queues.
+    fn needs_whole_rows(&self, queue: ObjectId) -> bool;
+
+    /// Takes a persistent message of which only these fields are known: both ids, the put and expiry times, priority, report options
+    /// and body id. `body_length` includes the header. The row is reused, so only those fields may be changed.
+    fn abridged(
+        &mut self,
+        queue: ObjectId,
+        sequence: Sequence,
+        row: &mut MessageRow,
+        delivery: DeliveryCount,
+    );
+}
+
+pub(crate) struct WholeRows<'a>(
+    pub(crate) &'a mut dyn FnMut(RecoveredRow) -> Result<(), StoreError>,
+);
+
+impl RowVisitor for WholeRows<'_> {
+    fn row(&mut self, row: RecoveredRow) -> Result<(), StoreError> {
+        (self.0)(row)
+    }
+
+    fn needs_whole_rows(&self, _: ObjectId) -> bool {
+        true
+    }
+
+    fn abridged(&mut self, _: ObjectId, _: Sequence, _: &mut MessageRow, _: DeliveryCount) {
+        unreachable!("it needs whole rows");
+    }
+}
+
+/// The keys from one on, and below another.
+type Keys = (RowKey, Option<RowKey>);
+
+const ALL_KEYS: Keys = (RowKey::EMPTY, None);
+
+type Deliveries = BTreeMap<RowKey, DeliveryCount>;
+
+fn message(
+    key: RowKey,
+    value: &[u8],
+    deliveries: &Deliveries,
+) -> Result<RecoveredRow, FormatError> {
+    let (queue, sequence) = key.numbers().ok_or(FormatError::Missing("key"))?;
+    Ok(RecoveredRow::Message {
+        queue: ObjectId::new(queue),
+        sequence: Sequence::new(sequence),
+        row: Box::new(MessageRow::from_stored(value)?),
+        delivery: deliveries.get(&key).cloned().unwrap_or_default(),
+    })
+}
+
 /// Compares a row store with what the log knows of it (rules U12, U13).
 ///
 /// # Errors
@@ -106,12 +169,16 @@ pub fn compare_with_guard(
 fn scan_merged(
     view: &dyn RowView,
     table: Table,
+    (from, to): Keys,
     above: &TableOverlay,
     seen: &mut dyn FnMut(&RowKey),
     visit: &mut VisitRow<'_>,
 ) -> Result<(), StoreError> {
-    let mut above = above.iter().peekable();
-    view.scan(table, &RowKey::EMPTY, None, &mut |key, value| {
+    let mut above = above
+        .range(from..)
+        .take_while(|(key, _)| to.is_none_or(|to| **key < to))
+        .peekable();
+    view.scan(table, &from, to.as_ref(), &mut |key, value| {
         seen(&key);
         while let Some((k, v)) = above.next_if(|(k, _)| **k < key) {
             if let Some(v) = v {
@@ -138,7 +205,7 @@ pub(crate) struct Visit<'a, R: ?Sized> {
     pub(crate) view: &'a dyn RowView,
     /// The overlay of each table.
     pub(crate) above: [&'a TableOverlay; Table::COUNT],
-    pub(crate) visit: &'a mut dyn FnMut(RecoveredRow) -> Result<(), StoreError>,
+    pub(crate) visit: &'a mut dyn RowVisitor,
     /// Rows that the row store has.
     pub(crate) counts: RowCounts,
     /// Of the row store.
@@ -146,7 +213,8 @@ pub(crate) struct Visit<'a, R: ?Sized> {
 }
 
 impl<R: RowStore + ?Sized> Visit<'_, R> {
-    pub(crate) fn all(&mut self) -> Result<(), StoreError> {
+    /// The overlay must have no key in any of `spans`. Those whose summaries are lost are removed.
+    pub(crate) fn all(&mut self, spans: &mut Vec<Span>) -> Result<(), StoreError> {
         self.table(Table::Counters, |_, value| {
             let row = pb::Counters::decode(value)?;
             Ok(RecoveredRow::Counters {
@@ -161,19 +229,11 @@ impl<R: RowStore + ?Sized> Visit<'_, R> {
             })
         })?;
         let mut counts = BTreeMap::new();
-        self.scan(Table::DeliveryCounts, |key, value| {
+        self.scan(Table::DeliveryCounts, ALL_KEYS, |key, value| {
             counts.insert(key, DeliveryCount::from_stored(value)?);
             Ok(None)
         })?;
-        self.table(Table::Messages, |key, value| {
-            let (queue, sequence) = key.numbers().ok_or(FormatError::Missing("key"))?;
-            Ok(RecoveredRow::Message {
-                queue: ObjectId::new(queue),
-                sequence: Sequence::new(sequence),
-                row: Box::new(MessageRow::from_stored(value)?),
-                delivery: counts.get(&key).cloned().unwrap_or_default(),
-            })
-        })?;
+        self.messages(spans, &counts)?;
         self.table(Table::Senders, |_, value| {
             Ok(RecoveredRow::Sender(Box::new(SenderRow::from_stored(
                 value,
@@ -204,17 +264,83 @@ impl<R: RowStore + ?Sized> Visit<'_, R> {
         })
     }
 
+    fn messages(
+        &mut self,
+        spans: &mut Vec<Span>,
+        deliveries: &Deliveries,
+    ) -> Result<(), StoreError> {
+        let decode = |key, value: &[u8]| message(key, value, deliveries).map(Some);
+        let mut from = RowKey::EMPTY;
+        for span in std::mem::take(spans) {
+            if let Some(checksum) = span.checksum
+                && !self.visit.needs_whole_rows(ObjectId::new(span.queue))
+            {
+                let summary = self
+                    .rows
+                    .summary_files()
+                    .and_then(|files| files.load(checksum));
+                let Some(summary) = summary.filter(|bytes| xxh3_64(bytes) == checksum) else {
+                    continue;
+                };
+                if from < span.start() {
+                    self.scan(Table::Messages, (from, Some(span.start())), decode)?;
+                }
+                self.summary(&span, &summary, deliveries)?;
+                from = span.end();
+            }
+            spans.push(span);
+        }
+        self.scan(Table::Messages, (from, None), decode)
+    }
+
+    /// Its messages are counted like rows, so a summary that decodes to another number fails the recovery.
+    fn summary(
+        &mut self,
+        span: &Span,
+        summary: &[u8],
+        deliveries: &Deliveries,
+    ) -> Result<(), StoreError> {
+        let (queue, mut last) = (ObjectId::new(span.queue), Sequence::ZERO);
+        let has_deliveries = deliveries.range(span.start()..span.end()).next().is_some();
+        let mut decoder = Decoder::new(summary);
+        while let Some((sequence, summarised)) = decoder.message() {
+            let key = || RowKey::message(queue, sequence);
+            match summarised {
+                Summarised::Abridged(row) => {
+                    let delivery = has_deliveries.then(|| deliveries.get(&key())).flatten();
+                    self.visit.abridged(
+                        queue,
+                        sequence,
+                        row,
+                        delivery.cloned().unwrap_or_default(),
+                    );
+                }
+                Summarised::Whole(value) => {
+                    let row = message(key(), value, deliveries)
+                        .map_err(|e| format_error(self.rows, Table::Messages, &key(), e))?;
+                    self.visit.row(row)?;
+                }
+            }
+            self.counts.increment(Table::Messages);
+            last = sequence;
+        }
+        self.ceilings
+            .raise(Table::Messages, &RowKey::message(queue, last));
+        Ok(())
+    }
+
     fn table(
         &mut self,
         table: Table,
         decode: impl Fn(RowKey, &[u8]) -> Result<RecoveredRow, FormatError>,
     ) -> Result<(), StoreError> {
-        self.scan(table, |key, value| decode(key, value).map(Some))
+        self.scan(table, ALL_KEYS, |key, value| decode(key, value).map(Some))
     }
 
     fn scan(
         &mut self,
         table: Table,
+        keys: Keys,
         mut decode: impl FnMut(RowKey, &[u8]) -> Result<Option<RecoveredRow>, FormatError>,
     ) -> Result<(), StoreError> {
         let above = self.above[table.index()];
@@ -227,12 +353,13 @@ impl<R: RowStore + ?Sized> Visit<'_, R> {
         scan_merged(
             self.view,
             table,
+            keys,
             above,
             &mut seen,
             &mut |key, value| match decode(key, value)
                 .map_err(|e| format_error(rows, table, &key, e))?
             {
-                Some(row) => visit(row),
+                Some(row) => visit.row(row),
                 None => Ok(()),
             },
         )

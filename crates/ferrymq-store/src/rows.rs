@@ -9,7 +9,7 @@ use ferrymq_types::{
     BodyId, ChannelName, ObjectId, Position, QueueManagerId, Sequence, UnitOfWorkId,
 };
 
-use crate::StoreError;
+use crate::{StoreError, SummaryFiles};
 
 macro_rules! tables {
     ($($(#[$doc:meta])* $name:ident = $number:literal, $text:literal;)*) => {
@@ -321,6 +321,7 @@ pub struct RowState {
 pub struct RowBatch {
     changes: Vec<(Table, RowKey, Option<Bytes>)>,
     bytes: usize,
+    summary_list: Option<Bytes>,
 }
 
 impl RowBatch {
@@ -334,6 +335,17 @@ impl RowBatch {
     pub fn delete(&mut self, table: Table, key: RowKey) {
         self.bytes = self.bytes.saturating_add(64);
         self.changes.push((table, key, None));
+    }
+
+    /// Replaces the list of summaries. An empty one removes it.
+    pub fn set_summary_list(&mut self, list: Bytes) {
+        self.summary_list = Some(list);
+    }
+
+    /// The new list of summaries, for a store that [keeps them](RowStore::summary_files).
+    #[must_use]
+    pub fn summary_list(&self) -> Option<&Bytes> {
+        self.summary_list.as_ref()
     }
 
     /// The changes, in order.
@@ -440,6 +452,11 @@ pub trait RowStore: Send + Sync + 'static {
         _state: &RowState,
     ) -> Result<u64, StoreError> {
         Ok(0)
+    }
+
+    /// Its summaries of messages, if it can keep any.
+    fn summary_files(&self) -> Option<&dyn SummaryFiles> {
+        None
     }
 
     /// Makes everything that was written durable, all tables in one step (rule U13).

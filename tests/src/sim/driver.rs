@@ -9,7 +9,7 @@ use ferrymq_engine::{
     Request, RequestId, count_work,
 };
 use ferrymq_store::memory::{MemoryDisk, MemoryOptions};
-use ferrymq_store::{LogSync as _, QueueManagerStore, RecoveredRow, StoreOptions};
+use ferrymq_store::{LogSync as _, QueueManagerStore, RecoveredRow, RowVisitor as _, StoreOptions};
 use ferrymq_types::{AccountEntry, Position, ReasonCode, Standing, Timestamp};
 
 use crate::invariants::{Check, inv_f1_fenced, inv_l2_step_budget, inv_s1_store_opens, violated};
@@ -17,6 +17,7 @@ use crate::sim::clients::queue_name;
 use crate::sim::node::{Answer, Asked, Asker, Held, Running};
 use crate::sim::replicas::{Group, Trouble};
 use crate::sim::rows::{SimRows, plan};
+use crate::sim::summaries::{self, Collected};
 use crate::sim::words;
 use crate::sim::world::{Event, Phase, World, after};
 use crate::sim::{Fault, QMGRS};
@@ -97,12 +98,8 @@ impl World {
         let disk = self.nodes[node].disk.clone();
         let rows_plan = Arc::clone(&self.nodes[node].rows_plan);
         let log = disk.open_log(MemoryOptions::default());
-        let mut rows = Vec::new();
-        let mut collect = |row| {
-            rows.push(row);
-            Ok(())
-        };
-        let opened = QueueManagerStore::open(
+        let mut collected = Collected::new(self.metadata.of(node));
+        let opened = QueueManagerStore::open_summarised(
             log,
             |recovered| {
                 let inner = disk.open_rows(recovered)?;
@@ -113,7 +110,9 @@ impl World {
                 checkpoint_batch_bytes: 2_000,
                 ..StoreOptions::DEFAULTS
             },
-            &mut collect,
+            // Every fourth run is that of a release without summaries.
+            (self.fault.is_none() && !number.is_multiple_of(4)).then(summaries::tiny),
+            &mut collected,
         );
         let (mut store, mut opened) = match opened {
             Ok(opened) => opened,
@@ -121,10 +120,15 @@ impl World {
         };
         if let Some(epoch) = self.take_over(node, &mut store)? {
             (opened.epoch, opened.position) = (epoch, store.position());
-            if let Err(error) = store.reader().dump(&mut collect) {
+            if let Err(error) = store.reader().dump(&mut |row| collected.row(row)) {
                 return inv_s1_store_opens::refused(QMGRS[node], &error);
             }
         }
+        let (rows, abridged) = match collected.checked(&store.reader()) {
+            Ok(checked) => checked,
+            Err(error) => return inv_s1_store_opens::refused(QMGRS[node], &error),
+        };
+        self.statistics.abridged += abridged;
         let qmgr = self.metadata.of(node);
         let mut builder = EngineBuilder::new(qmgr, opened.epoch, opened.position, self.now);
         builder.limits(Limits {

@@ -29,6 +29,7 @@ mod runtime;
 mod services;
 mod spoil;
 pub mod storage;
+mod summaries;
 mod trace;
 mod triggers;
 pub mod uniform;
@@ -96,6 +97,8 @@ pub struct Statistics {
     pub batches: u64,
     /// Starts of the sending node with several batches in doubt.
     pub in_doubt_together: u64,
+    /// Messages that were recovered from summaries.
+    pub abridged: u64,
     /// Times that power failed.
     pub crashes: u64,
     /// Takeovers by another replica while clients worked.
@@ -134,6 +137,7 @@ impl std::ops::AddAssign for Statistics {
         self.dynamic_queues += other.dynamic_queues;
         self.reports += other.reports;
         self.commits += other.commits;
+        self.abridged += other.abridged;
         self.batches += other.batches;
         self.in_doubt_together += other.in_doubt_together;
         self.crashes += other.crashes;

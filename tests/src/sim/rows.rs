@@ -4,7 +4,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use ferrymq_store::memory::{MemoryDisk, MemoryRows};
-use ferrymq_store::{RowBatch, RowKey, RowState, RowStore, RowView, StoreError, Table};
+use ferrymq_store::{
+    RowBatch, RowKey, RowState, RowStore, RowView, StoreError, SummaryFiles, Table,
+};
 
 use crate::sim::Fault;
 
@@ -84,6 +86,10 @@ impl RowStore for SimRows {
             return self.inner.write(&kept, state);
         }
         self.inner.write(batch, state)
+    }
+
+    fn summary_files(&self) -> Option<&dyn SummaryFiles> {
+        self.inner.summary_files()
     }
 
     fn flush(&self) -> Result<(), StoreError> {

@@ -56,6 +56,7 @@ fn simulated_seeds_hold() {
                 "only {happened} {what} in {count} seeds"
             );
         }
+        assert!(s.abridged > 0, "no message was recovered from a summary");
         // Rarer, since windows of one batch are among them.
         let together = s.in_doubt_together;
         assert!(

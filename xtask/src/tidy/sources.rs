@@ -16,6 +16,8 @@ const LONG_FILES: &[&str] = &[];
 const UNSAFE_FILES: &[&str] = &[
     // Returns freed memory to the operating system.
     "crates/ferrymq/src/allocator.rs",
+    // Calls a function of RocksDB that its crate does not wrap.
+    "crates/ferrymq-store-rocksdb/src/verification.rs",
     // Allocators that count.
     "crates/ferrymq-engine/examples/engine_cost.rs",
     "crates/ferrymq-qmgr/tests/allocations.rs",

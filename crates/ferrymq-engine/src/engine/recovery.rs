@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use ferrymq_objects::QueueManager;
 use ferrymq_types::{
-    AccountEntry, BodyId, DeliveryCount, Epoch, JobRow, MessageRow, ObjectId, Position, QueueName,
-    QueueRow, ReceiverRow, SenderRow, Sequence, StandingRow, SubscriptionRow, Timestamp,
-    UnitOfWorkRow,
+    AccountEntry, BodyId, DeliveryCount, Epoch, JobRow, MessageDescriptor, MessageRow, ObjectId,
+    Position, QueueName, QueueRow, ReceiverRow, SenderRow, Sequence, StandingRow, SubscriptionRow,
+    Timestamp, UnitOfWorkRow,
 };
 
 use super::Engine;
 use crate::api::{Effect, State, Step};
-use crate::entry::{entry_of, length_of};
+use crate::entry::{IdAliases, entry_of, length_of};
 use crate::handlers::events::event_handler;
 use crate::handlers::moves::move_handler;
 use crate::handlers::provisioning::provisioning_handler;
@@ -19,6 +19,7 @@ use crate::handlers::queue_admin::queue_admin_handler;
 use crate::handlers::subscriptions::subscription_handler;
 use crate::limits::Limits;
 use crate::queues::ChannelCause;
+use crate::topics::PERSISTENCE_PROPERTY;
 use crate::work::BTreeSet;
 
 /// Builds an engine from the rows of a store, in any order and without bodies; a new queue manager has none.
@@ -37,6 +38,26 @@ pub struct EngineBuilder {
 }
 
 impl EngineBuilder {
+    /// The version of [`Self::can_abridge`]. It must rise when [`Self::message`] begins to depend on anything else in a row.
+    pub const ABRIDGING_RULE: u32 = 1;
+
+    /// Whether [`Self::message`] needs only the ids, times, priority, persistence, report options, body id and total length of this row.
+    #[must_use]
+    pub fn can_abridge(row: &MessageRow) -> bool {
+        let descriptor = &row.descriptor;
+        descriptor.failure.is_none()
+            && descriptor.format != MessageDescriptor::FORMAT_DEAD_LETTER_HEADER
+            && !descriptor.is_in_group()
+            && descriptor.properties.get(PERSISTENCE_PROPERTY).is_none()
+            && entry_of(descriptor, row.body, 0, State::Available).aliases == IdAliases::default()
+    }
+
+    /// Whether it needs more of every row of this queue, because the queue has an `ORDERKEY`.
+    #[must_use]
+    pub fn needs_whole_rows(&self, queue: ObjectId) -> bool {
+        self.engine.queues.get(queue).is_some_and(|q| q.is_keyed())
+    }
+
     /// An engine that goes on after `position` of the journal, in run `epoch`.
     #[must_use]
     pub fn new(qmgr: Arc<QueueManager>, epoch: Epoch, position: Position, now: Timestamp) -> Self {

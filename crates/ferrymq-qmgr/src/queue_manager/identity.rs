@@ -87,6 +87,11 @@ impl Identity {
         Ok(())
     }
 
+    /// Whether [`Self::check`] fails on any message of this queue.
+    pub(super) fn refuses_messages_of(&self, queue: ObjectId) -> bool {
+        self.newer.contains_key(&queue)
+    }
+
     /// Records the id in a store that has passed the checks. On a full disk that is left to a later start.
     pub(crate) fn record(self) -> Result<(), StoreError> {
         let Some(id) = self.unwritten else {

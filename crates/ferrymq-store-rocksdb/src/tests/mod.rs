@@ -1,6 +1,7 @@
 mod file_copy;
 mod ingestion;
 mod ranges;
+mod summaries;
 
 use std::fs;
 use std::path::{Path, PathBuf};

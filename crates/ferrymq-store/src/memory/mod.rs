@@ -5,6 +5,7 @@
 mod log;
 mod rows;
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 pub use log::{MemoryLog, MemoryLogRead, MemoryLogSync};
@@ -37,6 +38,7 @@ struct State {
     run: u64,
     log: log::LogState,
     rows: rows::RowsState,
+    summaries: BTreeMap<u64, Vec<u8>>,
     full: bool,
     fail_next_sync: bool,
 }
@@ -89,6 +91,16 @@ impl MemoryDisk {
     /// The disk is full, or has room again.
     pub fn set_full(&self, full: bool) {
         self.lock().full = full;
+    }
+
+    /// Flips a bit in one summary, if there is any.
+    pub fn damage_summary(&self, seed: u64) {
+        let mut state = self.lock();
+        let total: usize = state.summaries.values().map(Vec::len).sum();
+        let at = usize::try_from(Random::new(seed).below(total as u64)).unwrap_or(0);
+        if let Some(byte) = state.summaries.values_mut().flatten().nth(at) {
+            *byte ^= 1;
+        }
     }
 
     /// The next sync fails, and with it every later one until the disk is opened anew.

@@ -1,11 +1,13 @@
 //! The row store in memory.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::{RowBatch, RowKey, RowState, RowStore, RowView, StoreError, Table, VisitRow};
+use crate::{
+    RowBatch, RowKey, RowState, RowStore, RowView, StoreError, SummaryFiles, Table, VisitRow,
+};
 
 use super::{MemoryDisk, Random, State};
 
@@ -16,6 +18,7 @@ type Rows = BTreeMap<RowKey, Bytes>;
 struct Tables {
     rows: [Arc<Rows>; Table::COUNT],
     state: RowState,
+    summary_list: Option<Bytes>,
 }
 
 impl Tables {
@@ -26,6 +29,9 @@ impl Tables {
                 Some(value) => rows.insert(*key, value.clone()),
                 None => rows.remove(key),
             };
+        }
+        if let Some(list) = batch.summary_list() {
+            self.summary_list = Some(list.clone());
         }
         self.state = state.clone();
     }
@@ -120,6 +126,10 @@ impl RowStore for MemoryRows {
         Ok(())
     }
 
+    fn summary_files(&self) -> Option<&dyn SummaryFiles> {
+        Some(self)
+    }
+
     fn flush(&self) -> Result<(), StoreError> {
         self.writable()?.rows.flush();
         Ok(())
@@ -134,6 +144,30 @@ impl RowStore for MemoryRows {
         state.rows.now = state.rows.flushed.clone();
         state.rows.broken = false;
         Ok(())
+    }
+}
+
+impl SummaryFiles for MemoryRows {
+    fn list(&self) -> Option<Bytes> {
+        self.disk.live(self.run).ok()?.rows.now.summary_list.clone()
+    }
+
+    fn load(&self, name: u64) -> Option<Vec<u8>> {
+        self.disk.live(self.run).ok()?.summaries.get(&name).cloned()
+    }
+
+    fn save(&self, name: u64, summary: &[u8]) -> bool {
+        let Some(mut state) = self.disk.live(self.run).ok().filter(|state| !state.full) else {
+            return false;
+        };
+        state.summaries.insert(name, summary.to_vec());
+        true
+    }
+
+    fn retain(&self, names: &BTreeSet<u64>) {
+        if let Ok(mut state) = self.disk.live(self.run) {
+            state.summaries.retain(|name, _| names.contains(name));
+        }
     }
 }
 

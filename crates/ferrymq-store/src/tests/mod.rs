@@ -1,5 +1,6 @@
 mod faults;
 mod reads;
+mod summaries;
 
 use crate::{
     Recovered, StoreError,
