@@ -20,6 +20,16 @@ impl Columns for () {
     fn read(_: &mut Row<'_>) {}
 }
 
+impl Columns for u32 {
+    fn write(&self, row: &mut Vec<u64>) {
+        row.push((*self).into());
+    }
+
+    fn read(row: &mut Row<'_>) -> Self {
+        row.take_as()
+    }
+}
+
 macro_rules! one_column {
     ($($name:ident: $get:ident, $new:ident;)*) => {$(
         impl Columns for $name {
@@ -41,6 +51,17 @@ one_column! {
     ObjectId: get, new;
     Sequence: get, new;
     Timestamp: as_millis, from_millis;
+}
+
+impl<A: Columns, B: Columns> Columns for (A, B) {
+    fn write(&self, row: &mut Vec<u64>) {
+        self.0.write(row);
+        self.1.write(row);
+    }
+
+    fn read(row: &mut Row<'_>) -> Self {
+        (A::read(row), B::read(row))
+    }
 }
 
 impl<A: Columns, B: Columns, C: Columns> Columns for (A, B, C) {

@@ -1,7 +1,7 @@
 //! Counts the dead letters of a queue.
 
 use std::collections::BTreeMap;
-use std::ops::Bound::Unbounded;
+use std::ops::Bound::{Excluded, Unbounded};
 
 use ferrymq_types::{ObjectId, QueueName, ReasonCode, Sequence};
 
@@ -15,6 +15,9 @@ use crate::work::{Bookmark, Page};
 
 /// Bytes of a topic or a subscription's name in the statistics.
 const TEXT_LENGTH_MAX: usize = 256;
+
+/// Entries that are unpacked together.
+const ENTRIES_AT_ONCE: usize = 256;
 
 /// Counts an arrival under `key`, or under `rest` if there are too many keys.
 fn count_arrival<K: Ord>(counts: &mut BTreeMap<K, u64>, key: K, rest: K) {
@@ -121,17 +124,24 @@ impl QueueState {
         {
             return;
         }
-        let dead = self.dead.as_deref();
-        let has_origin = |sequence| {
-            dead.is_some_and(|dead| dead.contains(sequence) && !dead.is_headerless(sequence))
-        };
-        let headerless: Vec<_> = self
-            .entries(Unbounded)
-            .filter(|(sequence, _)| !has_origin(*sequence))
-            .collect();
-        for (sequence, entry) in headerless {
-            self.remove_dead(sequence, &entry);
-            self.add_dead(sequence, &entry, None);
+        // A list of all entries would take many times the memory of a deep queue.
+        let mut from = Unbounded;
+        loop {
+            let some: Vec<_> = self.entries(from).take(ENTRIES_AT_ONCE).collect();
+            if some.is_empty() {
+                return;
+            }
+            for (sequence, entry) in some {
+                from = Excluded(sequence);
+                let has_origin = self
+                    .dead
+                    .as_ref()
+                    .is_some_and(|dead| dead.contains(sequence) && !dead.is_headerless(sequence));
+                if !has_origin {
+                    self.remove_dead(sequence, &entry);
+                    self.add_dead(sequence, &entry, None);
+                }
+            }
         }
     }
 }

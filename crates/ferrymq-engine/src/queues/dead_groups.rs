@@ -1,5 +1,5 @@
 //! Dead messages of a queue by where they failed, why, and what their causes have in common: kept as they come and go, so that asking
-//! for the groups looks at no message. About 64 bytes for a dead message, nothing for others.
+//! for the groups looks at no message. At most about 64 bytes for a dead message, nothing for others.
 //!
 //! Causes that differ in their words make a group for each message. So a queue has a bounded number of groups: what comes when there
 //! are too many is counted with others of its origin and reason, whatever their causes.
@@ -24,7 +24,7 @@ use crate::bodies::Bodies;
 use crate::catalog::Catalog;
 use crate::entry::Entry;
 use crate::limits::{DEAD_GROUPS_MAX, SERVICE_ATTEMPTS_MAX};
-use crate::ordered::Ordered;
+use crate::packed::Packed;
 use crate::work::{BTreeMap, BTreeSet, Bookmark, Page};
 
 /// The cause of a message that was put on a dead-letter queue without a header.
@@ -52,11 +52,11 @@ pub(crate) struct DeadGroups {
     numbers: BTreeMap<Key, u32>,
     groups: BTreeMap<u32, Group>,
     last_number: u32,
-    of: Ordered<Sequence, u32>,
+    of: Packed<Sequence, u32>,
     /// When each died, by group.
-    members: Ordered<(u32, Sequence), Timestamp>,
+    members: Packed<(u32, Sequence), Timestamp>,
     /// The same in order of time: a restored message is old, but at the end of its queue.
-    by_time: Ordered<(u32, Timestamp, Sequence), ()>,
+    by_time: Packed<(u32, Timestamp, Sequence), ()>,
     /// What is to be done with which of them.
     attention: BTreeMap<Sequence, Attention>,
     /// How many of them somebody sees to.
@@ -185,7 +185,7 @@ impl DeadGroups {
     }
 
     /// Dead messages.
-    pub(crate) const fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.of.len()
     }
 
@@ -215,7 +215,7 @@ impl DeadGroups {
         let group = self
             .of
             .get(sequence)
-            .and_then(|number| self.groups.get(number));
+            .and_then(|number| self.groups.get(&number));
         group.is_some_and(|group| group.cause == HEADERLESS && group.key.2.is_empty())
     }
 
