@@ -41,11 +41,14 @@ impl SummaryFiles for RocksRows {
         fs::read(self.summary_path(name)).ok()
     }
 
-    fn save(&self, name: u64, summary: &[u8]) -> bool {
-        let has_room = nix::sys::statvfs::statvfs(self.database.directory()).is_ok_and(|disk| {
+    fn has_room(&self) -> bool {
+        nix::sys::statvfs::statvfs(self.database.directory()).is_ok_and(|disk| {
             u128::from(disk.blocks_available()) * u128::from(disk.fragment_size()) >= FREE_BYTES_MIN
-        });
-        has_room && fs::write(self.summary_path(name), summary).is_ok()
+        })
+    }
+
+    fn save(&self, name: u64, summary: &[u8]) -> bool {
+        fs::write(self.summary_path(name), summary).is_ok()
     }
 
     fn retain(&self, names: &BTreeSet<u64>) {

@@ -156,8 +156,12 @@ impl SummaryFiles for MemoryRows {
         self.disk.live(self.run).ok()?.summaries.get(&name).cloned()
     }
 
+    fn has_room(&self) -> bool {
+        !self.disk.lock().full
+    }
+
     fn save(&self, name: u64, summary: &[u8]) -> bool {
-        let Some(mut state) = self.disk.live(self.run).ok().filter(|state| !state.full) else {
+        let Ok(mut state) = self.disk.live(self.run) else {
             return false;
         };
         state.summaries.insert(name, summary.to_vec());

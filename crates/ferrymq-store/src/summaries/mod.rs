@@ -32,7 +32,10 @@ pub trait SummaryFiles {
     /// A summary, if it can be read.
     fn load(&self, name: u64) -> Option<Vec<u8>>;
 
-    /// Stores a summary, and says whether it did. It must leave the disk space that checkpoints need.
+    /// Whether another summary would leave the disk space that checkpoints need.
+    fn has_room(&self) -> bool;
+
+    /// Stores a summary, and says whether it did.
     fn save(&self, name: u64, summary: &[u8]) -> bool;
 
     /// Removes all other summaries.
@@ -129,13 +132,15 @@ impl Summaries {
         uncovered > self.skipped + self.options.slack_rows
     }
 
-    /// Summarises somewhat more rows than the checkpoint has changed, so that it catches up. All `changes` must be written.
+    /// Summarises somewhat more rows than the checkpoint has put, so that it catches up. All `changes` must be written.
     pub(crate) fn sweep(&mut self, rows: &impl RowStore, changes: &TableOverlay) {
-        let changed = changes.iter().count() as u64;
-        let mut sweep = Sweep::new(
-            self.options,
-            changed + changed / 4 + self.options.slack_rows + 1,
-        );
+        let puts = changes.iter().filter(|(_, row)| row.is_some()).count() as u64;
+        // A drain or a purge would soon remove the rows.
+        let is_draining = changes.iter().count() as u64 > puts * 3;
+        if is_draining || !rows.summary_files().is_some_and(|files| files.has_room()) {
+            return;
+        }
+        let mut sweep = Sweep::new(self.options, puts + puts / 4 + self.options.slack_rows + 1);
         if self.cursor.is_none() {
             self.skipped = 0;
         }
@@ -163,7 +168,10 @@ impl Summaries {
     /// Follows a complete checkpoint, whose disk space the summaries could otherwise take.
     pub(crate) fn save(&mut self, files: &dyn SummaryFiles) {
         for (span, bytes) in self.pending.drain(..) {
-            if span.checksum.is_none_or(|name| files.save(name, &bytes)) {
+            if span
+                .checksum
+                .is_none_or(|name| files.has_room() && files.save(name, &bytes))
+            {
                 self.spans.push(span);
             }
         }
