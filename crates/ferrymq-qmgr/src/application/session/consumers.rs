@@ -40,6 +40,8 @@ pub(super) struct Consumer {
     sent: u64,
     shown: Option<u64>,
     credit: u32,
+    /// Outside syncpoint nothing is settled, so only this bounds what a client that stops reading takes from its queue.
+    credit_max: u32,
     /// Messages that `unit` holds. Credit beyond their limit is kept until some are settled.
     unsettled: u32,
     unsettled_max: u32,
@@ -109,6 +111,8 @@ impl Session {
             }
             Source::UnderCursor(_) => return Err(ReasonCode::OPTIONS_ERROR.into()),
         };
+        let unsettled_max = self.caller.unsettled_max();
+        let credit_max = unit.map_or(unsettled_max, |_| u32::MAX);
         let consumer = Consumer {
             handle,
             handle_stays,
@@ -121,9 +125,10 @@ impl Session {
             unit,
             sent: 0,
             shown: call.tells_shown.then_some(0),
-            credit: call.credit,
+            credit: call.credit.min(credit_max),
+            credit_max,
             unsettled: 0,
-            unsettled_max: self.caller.unsettled_max(),
+            unsettled_max,
             fetches,
             asking: None,
             state: State::Running,
@@ -290,7 +295,10 @@ impl Session {
     pub(super) fn add_credit(&self, call_id: u64, credit: u32, settled: u32) {
         let mut calls = self.calls();
         if let Some(consumer) = calls.consumers.get_mut(&call_id) {
-            consumer.credit = consumer.credit.saturating_add(credit);
+            consumer.credit = consumer
+                .credit
+                .saturating_add(credit)
+                .min(consumer.credit_max);
             consumer.unsettled = consumer.unsettled.saturating_sub(settled);
             // A failure means that the queue manager stops: then the session ends.
             consumer.asking = self.ask_for_more(call_id, consumer).unwrap_or(None);
