@@ -104,8 +104,8 @@ async fn u16_messages_beyond_memory_are_on_disk_in_order_and_gone_after_a_restar
     let before = resident(&nodes);
     let begun = Instant::now();
     // In parts, so that memory shows what stays there, and not how far a slow disk has lagged.
-    for first in (100..12_000).step_by(1_700) {
-        let end = first + 1_700;
+    for first in (100..12_000).step_by(595) {
+        let end = first + 595;
         put(&session, first..end).await.expect("put");
         let all = u64::from(end - 600) * LENGTH as u64;
         until("bodies are spilled", async || bytes_in(&spill) > all).await;
