@@ -379,6 +379,22 @@ async fn inv_l3_a_client_that_stops_reading_holds_up_only_itself() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn regression_a_window_above_the_cap_strands_no_message() {
+    let (nodes, client) = node().await;
+    nodes.define(1, "ALTER QLOCAL(A) MAXDEPTH(100000)").await;
+    let session = client.session().await.expect("a session");
+    for _ in 0..11 {
+        put_numbers(&session, 1000).await;
+    }
+    let mut consumer = consume(&session, "A", ConsumeMode::NoSyncpoint, 1_000_000).await;
+    for _ in 0..11_000 {
+        let next = tokio::time::timeout(PATIENCE, consumer.next()).await;
+        next.expect("in time").expect("a message");
+    }
+    nodes.wait_depth(1, "A", 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_get_that_waits_ends_with_its_session() {
     let (_nodes, client) = node().await;
     let session = client.session().await.expect("a session");

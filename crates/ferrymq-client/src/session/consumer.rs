@@ -189,10 +189,10 @@ impl Consumer {
         })
     }
 
-    /// Gives credit for messages that were taken, half a window at a time.
+    /// Gives credit for messages that were taken: half a window at a time, or when none is left, because the node may have capped the window.
     fn give_credit(&mut self, messages: u32) {
         self.credit_due = self.credit_due.saturating_add(messages);
-        if self.credit_due >= self.window.div_ceil(2) {
+        if self.credit_due >= self.window.div_ceil(2) || self.deliveries.is_empty() {
             let credit = CreditCall {
                 consumer: self.call_id,
                 credit: core::mem::take(&mut self.credit_due),
