@@ -19,10 +19,27 @@ const SUFFIX: &str = ".summary";
 const FREE_BYTES_MIN: u128 = 512 * 1024 * 1024;
 
 impl RocksRows {
+    /// Removes the files of all summaries.
+    pub fn remove_summaries(&self) {
+        self.retain(&BTreeSet::new());
+    }
+
     /// The stored list, if the files of the messages pass their checksums. No compaction may run meanwhile.
     pub(crate) fn verified_summary_list(&self) -> Option<Bytes> {
         let list = self.database.get(STATE_FAMILY, LIST_KEY).ok()??;
+        // A restored backup has the list alone.
+        self.summary_names().next()?;
         verification::is_intact(self.database.directory(), Table::Messages).then(|| list.into())
+    }
+
+    fn summary_names(&self) -> impl Iterator<Item = u64> {
+        let entries = fs::read_dir(self.database.directory())
+            .into_iter()
+            .flatten();
+        entries.filter_map(|entry| {
+            let file = entry.ok()?.file_name();
+            u64::from_str_radix(file.to_str()?.strip_suffix(SUFFIX)?, 16).ok()
+        })
     }
 
     fn summary_path(&self, name: u64) -> PathBuf {
@@ -52,17 +69,9 @@ impl SummaryFiles for RocksRows {
     }
 
     fn retain(&self, names: &BTreeSet<u64>) {
-        let name_of = |file: &str| u64::from_str_radix(file.strip_suffix(SUFFIX)?, 16).ok();
-        for entry in fs::read_dir(self.database.directory())
-            .into_iter()
-            .flatten()
-            .flatten()
-        {
-            let name = entry.file_name().to_str().and_then(name_of);
-            if name.is_some_and(|name| !names.contains(&name)) {
-                // The next checkpoint tries again.
-                drop(fs::remove_file(entry.path()));
-            }
+        for name in self.summary_names().filter(|name| !names.contains(name)) {
+            // The next checkpoint tries again.
+            drop(fs::remove_file(self.summary_path(name)));
         }
     }
 }

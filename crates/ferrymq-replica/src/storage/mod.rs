@@ -130,7 +130,9 @@ impl ReplicaStore {
         let journal = directory.join(directory::JOURNAL);
         let disk = OsDisk::existing(&journal);
         let open_rows = |recovered: &Recovered| {
+            // A former single copy may have summaries, which a replica does not use.
             RocksRows::open(&directory.join(directory::ROWS), recovered, options.rocks)
+                .inspect(RocksRows::remove_summaries)
         };
         match inspect(directory)? {
             StoreKind::Empty => directory::create(directory, options.journal)?,
