@@ -3,7 +3,7 @@
 use ferrymq_types::{ObjectId, Position, ReasonCode, Sequence};
 
 use super::Engine;
-use crate::api::{ConnectionId, Put};
+use crate::api::{ConnectionId, FetchId, Put};
 use crate::limits::Limits;
 
 /// The puts of applications that an engine accepts. The others fail with 2071, as do imports.
@@ -81,7 +81,7 @@ impl Engine {
     #[must_use]
     pub fn read_position(
         &self,
-        fetch: crate::FetchId,
+        fetch: FetchId,
         queue: ObjectId,
         sequences: &[Sequence],
     ) -> Position {

@@ -6,6 +6,7 @@
 
 mod handles;
 mod harness;
+mod harness_checks;
 mod redistribution;
 mod reports;
 mod rows;
