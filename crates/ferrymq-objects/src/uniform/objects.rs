@@ -1,14 +1,13 @@
 //! The objects of a queue manager, whatever their class, and which of them a uniform cluster shares.
 
 use ferrymq_types::AttributeValue;
-use imbl::ordmap::DiffItem;
 
 use super::{UNIFORM, has_mark, word};
 use crate::kept::kept_name;
 use crate::object::{Object, channel_name, object_name, pattern, process_name, queue_name};
 use crate::{
     Action, Attributes, CommandError, DefinitionKey, KeptKind, ObjectClass, ObjectKind, ObjectMap,
-    QueueManager,
+    QueueManager, changed_keys,
 };
 
 /// An object as the `DEFINE` that makes it.
@@ -142,21 +141,12 @@ impl QueueManager {
     /// The definitions that are not what they were, some more than once. Costs what changed, not what there is.
     #[must_use]
     pub fn changed_since(&self, before: &Self) -> Vec<DefinitionKey> {
-        fn names<'a, K: Ord + Clone, V: PartialEq + Clone>(
-            before: &'a ObjectMap<K, V>,
-            now: &'a ObjectMap<K, V>,
-        ) -> impl Iterator<Item = &'a K> {
-            before.diff(now).map(|item| match item {
-                DiffItem::Add(name, _)
-                | DiffItem::Remove(name, _)
-                | DiffItem::Update { new: (name, _), .. } => name,
-            })
-        }
         fn objects<T: Object + PartialEq>(
             before: &ObjectMap<T::Name, T>,
             now: &ObjectMap<T::Name, T>,
         ) -> Vec<DefinitionKey> {
-            let changed = names(before, now).filter_map(|name| now.get(name).or(before.get(name)));
+            let changed =
+                changed_keys(before, now).filter_map(|name| now.get(name).or(before.get(name)));
             let key =
                 |it: &T| DefinitionKey::object(it.kind_of().class(), it.identity().1.as_ref());
             changed.map(key).collect()
@@ -168,11 +158,11 @@ impl QueueManager {
         keys.extend(objects(&before.redelivery, &self.redelivery));
         keys.extend(objects(&before.dead_letter_rules, &self.dead_letter_rules));
         keys.extend(objects(&before.kept, &self.kept));
-        let rules = names(&before.channel_rules, &self.channel_rules);
+        let rules = changed_keys(&before.channel_rules, &self.channel_rules);
         keys.extend(rules.cloned().map(DefinitionKey::ChannelRules));
-        let records = names(&before.authorities, &self.authorities);
+        let records = changed_keys(&before.authorities, &self.authorities);
         keys.extend(records.cloned().map(DefinitionKey::Authorities));
-        keys.extend(names(&before.changes, &self.changes).cloned());
+        keys.extend(changed_keys(&before.changes, &self.changes).cloned());
         keys
     }
 
