@@ -198,7 +198,10 @@ impl SubscriptionHandler<'_> {
         let mut known = BTreeMap::new();
         for row in rows {
             let managed = row.managed_queue.and_then(|queue| {
-                let q = self.queues.get(queue).filter(|q| !q.is_purging())?;
+                let q = self
+                    .queues
+                    .get(queue)
+                    .filter(|_| !self.queues.is_purging_deleted(queue))?;
                 Some((queue, q.name().clone()))
             });
             if let Some(object) = row.object {
