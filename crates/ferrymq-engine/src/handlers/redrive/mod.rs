@@ -397,6 +397,10 @@ impl RedriveHandler<'_> {
                 break;
             }
             let before = std::mem::replace(&mut answer.next, sequence);
+            if !is_listing && self.queues.is_purged(page.queue, sequence) {
+                // The queue was cleared while the page was read.
+                continue;
+            }
             answer.examined = answer.examined.saturating_add(1);
             let entry = self
                 .queues

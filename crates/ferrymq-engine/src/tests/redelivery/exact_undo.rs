@@ -612,3 +612,21 @@ fn a_running_clear_spares_an_undone_message_and_leaves_no_other_to_move() {
     finish(&mut w);
     assert_eq!(w.browse_texts("A"), ["undone"]);
 }
+
+#[test]
+fn regression_a_page_that_is_read_when_a_clear_begins_moves_nothing() {
+    use crate::tests::purge::{DEEP, clear, fill, finish};
+
+    let mut w = World::without_cache();
+    fill(&mut w, DEEP, || put("A", "old"));
+    w.crash();
+    w.reads = false;
+    let mut page = request("A", MoveTo::Queue(queue_name("B")));
+    page.after = w.rows.messages.keys().nth(DEEP - 5).unwrap().1;
+    let asked = w.ask(C1, Request::Move(Box::new(page)));
+    w.ask(C1, clear("A"));
+    w.read_rows();
+    assert!(matches!(&w.replies[&asked].1, Ok(Reply::MovedPage(page)) if page.end));
+    finish(&mut w);
+    assert_eq!(w.engine.message_count(), 0);
+}
