@@ -191,3 +191,18 @@ fn only_publications_for_a_deleted_queue_manager_are_discarded() {
         assert_eq!(b.w.browse_texts(&transmission_queue("QM2")), ["bound"]);
     }
 }
+
+#[test]
+fn a_publication_is_sent_once_for_all_subscribers_of_a_queue_manager() {
+    let mut b = bench();
+    b.define("QM2", ObjectKind::LocalQueue, "NEWS", &[]);
+    let given = [("TOPICSTR", text("ferry/#")), ("DEST", text("NEWS"))];
+    for n in 0..10 {
+        b.define("QM2", SUB, &format!("S{n}"), &given);
+    }
+    b.w.put(publication("ferry/dover", "late"));
+    assert_eq!((b.waiting(), b.w.rows.bodies.len()), ([1, 1, 1], 1));
+    let mut qm2 = second(&b);
+    carry(&mut b, &mut qm2);
+    assert_eq!((qm2.depth("NEWS"), qm2.rows.bodies.len()), (10, 1));
+}

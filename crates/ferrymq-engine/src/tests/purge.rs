@@ -425,3 +425,32 @@ fn a_stop_during_a_clear_saves_only_later_non_persistent_messages() {
     w.put(put_np("A", "new"));
     assert_eq!(w.engine.kept_over_restart().count(), 1);
 }
+
+#[test]
+fn a_mark_is_no_attribute_of_its_queue() {
+    let (mut w, queue, _) = prepare(Removal::DeleteDynamic);
+    let definition =
+        |w: &World| w.engine.queue_manager().queues[&queue_name(queue)].to_attributes();
+    let before = definition(&w);
+    fill(&mut w, DEEP, || put(queue, "old"));
+    w.ask(C1, clear(queue));
+    for (keyword, value) in [
+        ("PURGETO", AttributeValue::Number(1)),
+        ("PURGEBY", AttributeValue::text("eve")),
+        ("DESCR", AttributeValue::text("")),
+    ] {
+        let alter = Request::AlterQueue {
+            queue: queue_name(queue),
+            attributes: [(keyword, value)].into_iter().collect(),
+        };
+        assert_eq!(w.answer(C2, alter).1.is_ok(), keyword == "DESCR");
+        w.crash();
+        assert!(w.engine.is_purging());
+        assert!(
+            definition(&w)
+                .iter()
+                .map(|it| it.0)
+                .eq(before.iter().map(|it| it.0))
+        );
+    }
+}

@@ -337,3 +337,36 @@ fn managed_queues_have_their_own_limit() {
     b.world.disconnect(C1);
     b.subscribe(to("news"));
 }
+
+#[test]
+fn regression_a_subscription_keeps_its_queue_after_a_crash_during_a_clear() {
+    use crate::tests::purge::{DEEP, clear, fill, finish};
+
+    for is_defined in [false, true] {
+        let mut bench = Bench::new();
+        if is_defined {
+            bench.define(SUB, "S", &[("TOPICSTR", "news"), ("DESTCLAS", "MANAGED")]);
+        } else {
+            bench.subscribe(durable("S", "news"));
+            bench.world.disconnect(C1);
+        }
+        fill(&mut bench.world, DEEP, || publication("news", "old"));
+        let queue = bench
+            .world
+            .rows
+            .queues
+            .values()
+            .next()
+            .unwrap()
+            .name
+            .to_string();
+        bench.world.ask(C1, clear(&queue));
+        bench.publish("news", "during");
+        bench.world.crash();
+        assert!(bench.world.engine.is_purging());
+        bench.publish("news", "after");
+        finish(&mut bench.world);
+        bench.world.crash();
+        assert_eq!(bench.texts(&queue), ["during", "after"]);
+    }
+}
