@@ -1,6 +1,7 @@
 //! What the build needs from the machine: a C++ compiler and libclang for RocksDB, git, and ccache if possible.
 
 use std::env;
+use std::ffi::OsStr;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -155,6 +156,12 @@ pub(crate) fn ensure_clients(workspace: &mut Workspace) -> Result<(), Outcome> {
         {
             path.push(":");
             path.push(prefix.join("bin"));
+        }
+    }
+    // These go first on the path, because kubectl must match the server's version.
+    for package in ["etcd", "kubernetes-server=1.34", "kubernetes-client=1.34"] {
+        if let Some(prefix) = crate::tools::conda(workspace, package) {
+            path = [prefix.join("bin").into_os_string(), path].join(OsStr::new(":"));
         }
     }
     for (program, folder, packages) in UNPACKED {

@@ -30,9 +30,11 @@ uniform: false
 tls:
   # A Secret with ca.crt, and nodeN.crt and nodeN.key for each node. Default: RELEASE-tls.
   secret: ""
-  # Instead, one Secret with tls.crt and tls.key for each pod, as cert-manager writes them. ca.crt then comes from `secret` if that is
-  # set, and otherwise from the first of these.
+  # Instead, one Secret with tls.crt and tls.key for each pod, as cert-manager writes them. Also set `caConfigMap` or `secret`.
+  # Otherwise ca.crt comes from the first of these, and its renewal by a new CA splits the cluster.
   podSecrets: []
+  # A ConfigMap with the trusted CAs in ca.crt, such as the target of a trust-manager Bundle. The Secrets then need no ca.crt.
+  caConfigMap: ""
   crl:
     # Revocation lists, as keys of the ConfigMap. The nodes reload them when it changes.
     files: []
@@ -57,7 +59,14 @@ amqp:
 console:
   # Further host names of the console that are not in the nodes' certificates.
   hosts: []
-  # An Ingress for the console and REST, if `host` is set. The annotations that ingress-nginx needs are included.
+  # Routes for the console and REST. They need Gateway API 1.4 with BackendTLSPolicy, and tls.caConfigMap.
+  gateway:
+    # The first name leads to the first pod, and so on, because a session exists on one node. Not every pod needs one.
+    podHosts: []
+    # The Gateway's HTTPS listener, such as [{name: public, namespace: gateways, sectionName: https}].
+    parentRefs: []
+  # Instead an Ingress, if `host` is set. It has the annotations of the retired ingress-nginx. Configure another controller for
+  # HTTPS to the pods and sticky sessions.
   ingress:
     host: ""
     className: ""
@@ -74,10 +83,21 @@ external:
   amqpPort: 5671
   # ClusterIP is for a TCP proxy of your own.
   type: LoadBalancer
+  # The load balancers' externalTrafficPolicy. Local keeps the clients' addresses; Cluster replaces them with those of Kubernetes nodes.
+  # Default: Local at `helm install`, and unchanged at an upgrade. `helm template` cannot tell these apart, and sets none.
+  trafficPolicy: ""
   annotations: {}
   sourceRanges: []
   # Also send the clients of `host` to unready pods, to drain one whose disk is full.
   includeUnready: false
+
+# For the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  # The labels by which your Prometheus selects it.
+  labels: {}
+  # A Secret with tls.crt and tls.key of a client that matches tls.metricsPeers. Default: RELEASE-metrics.
+  secret: ""
 
 backup:
   # A volume that all pods mount at /backup, such as {persistentVolumeClaim: {claimName: mq-backup}} with ReadWriteMany.
@@ -90,7 +110,7 @@ maintenance:
   # Also create the pod's volume claim.
   newVolume: false
 
-# Each pod's volume holds the messages of `replicas` queue managers.
+# Each pod's volume holds the messages of `replicas` queue managers. To change the size, see "Enlarge the volumes" in docs/deployment.md.
 storage:
   size: 20Gi
   className: ""
@@ -108,11 +128,21 @@ podSecurityContext:
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
 
+# The pods never call the Kubernetes API, and mount no token for it.
+serviceAccount:
+  create: false
+  # Default: RELEASE with `create`, and otherwise the namespace's default account.
+  name: ""
+  annotations: {}
+
 nodeSelector: {}
 tolerations: []
 # With more than one replica, the chart adds a rule that keeps the pods on different Kubernetes nodes.
 affinity: {}
 priorityClassName: ""
+podLabels: {}
 podAnnotations: {}
+# For every container, such as [{name: FERRYMQ_NETWORK_THREADS, value: "2"}].
+extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []

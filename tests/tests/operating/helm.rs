@@ -1,22 +1,14 @@
 //! The Helm chart and the alert rules, with their own tools.
 
-use std::env;
 use std::fs;
 
 use ferrymq_tests::command_line::Home;
-use ferrymq_tests::skip::skipped;
 
 use crate::operating::shell::{self, repository};
 
 /// Runs a script that needs `tool`, with the chart in `$chart`. `None` if the tool is missing.
 fn run_with(tool: &str, home: &Home, script: &str) -> Option<String> {
-    let path = env::var_os("PATH").unwrap_or_default();
-    let Some(directory) = env::split_paths(&path).find(|path| path.join(tool).is_file()) else {
-        skipped(format!(
-            "{tool} is missing; `cargo xtask test --all` installs it"
-        ));
-        return None;
-    };
+    let directory = shell::directory_of(tool)?;
     let chart = repository("deploy/helm/ferrymq");
     let (directory, chart) = (directory.display(), chart.display());
     let script = format!("PATH=$PATH:'{directory}' chart='{chart}'\n{script}");

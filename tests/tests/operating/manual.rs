@@ -73,7 +73,20 @@ fn blocks() -> BTreeMap<String, String> {
 }
 
 fn run_scenario(name: &str) {
+    run_scenario_with(name, &[]);
+}
+
+/// The scenario finds `tools` in `~/tools`.
+fn run_scenario_with(name: &str, tools: &[&str]) {
     let home = Home::new();
+    let links = home.directory.path().join("tools");
+    for tool in tools {
+        let Some(directory) = shell::directory_of(tool) else {
+            return;
+        };
+        fs::create_dir_all(&links).unwrap();
+        std::os::unix::fs::symlink(directory.join(tool), links.join(tool)).unwrap();
+    }
     for (name, code) in blocks() {
         let file = home.directory.path().join("blocks").join(name);
         fs::create_dir_all(file.parent().unwrap()).unwrap();
@@ -116,6 +129,19 @@ fn the_uniform_cluster_examples_work_as_printed() {
 #[test]
 fn the_scaling_procedures_work_as_printed() {
     run_scenario("scaling");
+}
+
+#[test]
+fn the_kubernetes_procedures_work_as_printed() {
+    let tools = [
+        "etcd",
+        "kube-apiserver",
+        "kube-controller-manager",
+        "kubectl",
+        "helm",
+        "jq",
+    ];
+    run_scenario_with("kubernetes/main", &tools);
 }
 
 #[test]

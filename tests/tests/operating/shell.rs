@@ -8,6 +8,7 @@ use std::process::{Command, Stdio};
 
 use ferrymq_tests::cluster::{binary, network_threads};
 use ferrymq_tests::command_line::Home;
+use ferrymq_tests::skip::skipped;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
@@ -28,6 +29,18 @@ revocation_list() (
 
 pub(crate) fn repository(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)
+}
+
+/// The directory on the path that has `tool`. If there is none, the test is recorded as skipped.
+pub(crate) fn directory_of(tool: &str) -> Option<PathBuf> {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let directory = std::env::split_paths(&path).find(|path| path.join(tool).is_file());
+    if directory.is_none() {
+        skipped(format!(
+            "{tool} is missing; `cargo xtask test --all` installs it"
+        ));
+    }
+    directory
 }
 
 /// A client port, reserved while the listener below it is open. `clients/python/tests/launcher.py` shares and explains the range.

@@ -62,7 +62,7 @@ amqp = "0.0.0.0:5671"
 peer = "0.0.0.0:9414"
 metrics = "0.0.0.0:9157"
 https = "0.0.0.0:9443"
-{{- with append ($console.hosts | default list) ($console.ingress).host | compact | uniq }}
+{{- with concat ($console.hosts | default list) (list ($console.ingress).host) (($console.gateway).podHosts | default list) | compact | uniq }}
 https_hosts = {{ toJson . }}
 {{- end }}
 {{- if or $external.host $external.podHosts }}
@@ -82,7 +82,7 @@ load_balancers = ["{{ . }}:{{ $external.port | default 1414 }}"]
 [tls]
 cert = "/etc/ferrymq/tls/node{{ $n }}.crt"
 key = "/etc/ferrymq/tls/node{{ $n }}.key"
-ca = "/etc/ferrymq/tls/ca.crt"
+ca = "{{ include "ferrymq.caFile" . }}"
 {{- with (.Values.tls.crl).files }}
 {{- $paths := list }}
 {{- range . }}

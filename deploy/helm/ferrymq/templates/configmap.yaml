@@ -16,6 +16,9 @@ metadata:
     ferrymq.dev/replicas: {{ quote .Values.replicas }}
     ferrymq.dev/nodes: {{ quote .Values.nodes }}
     ferrymq.dev/initial-nodes: {{ quote $initial }}
+    {{- with include "ferrymq.trafficPolicy" . }}
+    ferrymq.dev/traffic-policy: {{ . }}
+    {{- end }}
 data:
 {{- with .Values.uniform }}
   uniform.mqsc: |

@@ -8,6 +8,8 @@
   {{- $pod := printf "%s-%d" $.Release.Name $n }}
   {{- $_ := set $services (printf "%s-external" $pod) $pod }}
 {{- end }}
+{{- $type := $external.type | default "LoadBalancer" }}
+{{- $policy := include "ferrymq.trafficPolicy" . }}
 {{- range $name, $pod := $services }}
 ---
 apiVersion: v1
@@ -17,7 +19,10 @@ metadata:
   labels: {{ include "ferrymq.labels" $ }}
   annotations: {{ $external.annotations | default dict | toJson }}
 spec:
-  type: {{ $external.type | default "LoadBalancer" }}
+  type: {{ $type }}
+  {{- if and $policy (eq $type "LoadBalancer") }}
+  externalTrafficPolicy: {{ $policy }}
+  {{- end }}
   {{- with $external.sourceRanges }}
   loadBalancerSourceRanges: {{ toJson . }}
   {{- end }}

@@ -25,6 +25,10 @@ metadata:
 spec:
   backoffLimit: 0
   template:
+    {{- with $.Values.podLabels }}
+    metadata:
+      labels: {{ toJson . }}
+    {{- end }}
     spec:
       {{- include "ferrymq.pod" $ | nindent 6 }}
       {{- with ($.Values.affinity).nodeAffinity }}

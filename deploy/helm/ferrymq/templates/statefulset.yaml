@@ -27,6 +27,19 @@
 {{- if gt (int .Values.replicas) $initial }}
   {{- fail "replicas must not exceed nodes and initialNodes" }}
 {{- end }}
+{{- /* Kubernetes refuses this change too, but only after Helm has changed the other objects. */}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+  {{- $size := (first .spec.volumeClaimTemplates).spec.resources.requests.storage }}
+  {{- if ne (include "ferrymq.bytes" $size) (include "ferrymq.bytes" $.Values.storage.size) }}
+    {{- fail (printf "storage.size must stay %s while the StatefulSet %s exists: see \"Enlarge the volumes\" in docs/deployment.md" $size $.Release.Name) }}
+  {{- end }}
+{{- end }}
+{{- $labels := include "ferrymq.labels" . | fromYaml }}
+{{- range keys (.Values.podLabels | default dict) }}
+  {{- if hasKey $labels . }}
+    {{- fail (printf "podLabels must not set %s: the chart selects its pods by that label" .) }}
+  {{- end }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -42,7 +55,7 @@ spec:
     matchLabels: {{ include "ferrymq.labels" . }}
   template:
     metadata:
-      labels: {{ include "ferrymq.labels" . }}
+      labels: {{ merge (dict) $labels (.Values.podLabels | default dict) | toJson }}
       annotations:
         {{- /* Of the initial pods only, so that adding a pod restarts no other. */}}
         {{- $files := list }}
@@ -62,7 +75,6 @@ spec:
       {{- if gt (int .Values.replicas) 1 }}
         {{- /* Two replicas on one machine would be lost together. */}}
         {{- $key := "requiredDuringSchedulingIgnoredDuringExecution" }}
-        {{- $labels := include "ferrymq.labels" . | fromYaml }}
         {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" $labels) }}
         {{- $apart := $affinity.podAntiAffinity | default dict }}
         {{- $_ := set $affinity "podAntiAffinity" (set $apart $key (append (get $apart $key | default list) $term)) }}
@@ -86,23 +98,15 @@ spec:
             - --token-file=/etc/ferrymq/join/$(POD_NAME)
             - --address=$(POD_NAME).{{ .Release.Name }}.{{ .Release.Namespace }}.svc:9414
             - --url=https://{{ join "," $urls }}
-            - --ca=/etc/ferrymq/tls/ca.crt
+            - --ca={{ include "ferrymq.caFile" . }}
             - --cert=/etc/ferrymq/admin/tls.crt
             - --key=/etc/ferrymq/admin/tls.key
-          env:
-            - name: POD_NAME
-              valueFrom:
-                fieldRef: {fieldPath: metadata.name}
       {{- end }}
       containers:
         - name: ferrymq
           {{- include "ferrymq.container" . | nindent 10 }}
           command: [ferrymq, serve, --config, "/etc/ferrymq/config/$(POD_NAME).toml"]
           args: [--join-token-file, "/etc/ferrymq/join/$(POD_NAME)"]
-          env:
-            - name: POD_NAME
-              valueFrom:
-                fieldRef: {fieldPath: metadata.name}
           ports:
             - {name: mq, containerPort: 1414}
             {{- if (.Values.amqp).enabled }}
