@@ -10,6 +10,7 @@ import ssl
 
 import pytest
 from harness import PATIENCE, background, entry, fails, wait_until
+from test_binary_ccdt import build
 
 import ferrymq
 from ferrymq.ccdt import download, source
@@ -66,6 +67,18 @@ def test_environment_precedence(cluster, qm1, qm2, table, monkeypatch):
     assert reached(cluster, ccdt.as_uri(), "*QM3") == "QM1"
     url = f"https://{qm1.address}"
     assert reached_with(FERRYMQ_URL=url, FERRYMQ_CHANNEL="APP.SVRCONN") == "QM1"
+
+
+def test_a_binary_table_connects_and_checks_the_peer(cluster, qm1, qm2, tmp_path, monkeypatch):
+    def reached_at(node):
+        address = f"127.0.0.1({node.port})".ljust(264)
+        (tmp_path / "AMQCLCHL.TAB").write_bytes(build({"file": "tls", "writes": [[1048, address]]}))
+        return reached(cluster, None, "*QM1")
+
+    monkeypatch.setenv("MQCHLLIB", str(tmp_path))
+    assert reached_at(qm1) == "QM1"
+    with fails(2398):
+        reached_at(qm2)
 
 
 def test_a_changed_file_is_reloaded_and_a_broken_one_is_not(cluster, qm1, qm2, table, caplog):

@@ -65,7 +65,7 @@ pub(crate) struct GlobalOptions {
     /// http://127.0.0.1:1414 (plain text, this machine only), https://host:port[,host:port...] or unix:PATH [env: FERRYMQ_URL]
     #[arg(long, global = true)]
     pub(crate) url: Option<String>,
-    /// Client channel definition table in JSON [env: MQCCDTURL, or MQCHLLIB and MQCHLTAB]
+    /// Client channel definition table, JSON or binary [env: MQCCDTURL, or MQCHLLIB and MQCHLTAB]
     #[arg(long, global = true, value_name = "FILE|URL")]
     pub(crate) ccdt: Option<String>,
     /// Certificate authorities to trust, PEM [env: FERRYMQ_CA]
@@ -201,7 +201,7 @@ pub(crate) enum Command {
     /// List, start and stop channels (shortcuts for MQSC)
     #[command(subcommand)]
     Channel(ChannelCommand),
-    /// Export, check and test client channel definition tables
+    /// Export, convert, check and test client channel definition tables
     #[command(subcommand)]
     Ccdt(CcdtCommand),
     /// Save connection settings under a name

@@ -88,6 +88,68 @@ async fn the_settings_of_an_entry_are_enforced() {
     assert_has(&site.run("put ORDERS 1234", 1).1, "(2010)");
     let plain = format!("cluster members --url http://{}", site.target(1));
     assert_has(&site.run(&plain, 6).1, "this port speaks TLS");
+    binary_tables_connect_and_convert(&site);
+}
+
+fn binary_tables_connect_and_convert(site: &Site) {
+    const OLD: &str = "TLS_RSA_WITH_AES_128_CBC_SHA256";
+    for (cipher, peer, status, said) in [
+        ("ANY_TLS13", "CN=QM1", 0, ""),
+        ("ANY_TLS13", "CN=QM2", 6, "(2398)"),
+        (OLD, "CN=QM1", 2, "ferrymq ccdt convert --replace-ciphers"),
+    ] {
+        let table = binary_table(&site.nodes.connection_name(1), cipher, peer);
+        std::fs::write(path(&site.home, "AMQCLCHL.TAB"), table).unwrap();
+        let mut put = site.command("put ORDERS x");
+        put.env_remove("MQCCDTURL")
+            .env("MQCHLLIB", path(&site.home, ""));
+        assert_has(&check(&put.output().unwrap(), status).1, said);
+    }
+    assert_has(&site.run("ccdt convert AMQCLCHL.TAB", 0).0, OLD);
+    let in_place = site.run("ccdt convert AMQCLCHL.TAB --out AMQCLCHL.TAB", 2);
+    assert_has(&in_place.1, "name another file");
+    let (summary, remarks) = site.run(
+        "ccdt convert AMQCLCHL.TAB --replace-ciphers --out ccdt.json -o json",
+        0,
+    );
+    assert_eq!(json(&summary)["changes"][0]["old"], OLD);
+    assert_has(
+        &remarks,
+        &format!("(APP.SVRCONN): replacing {OLD} with ANY_TLS12_OR_HIGHER"),
+    );
+    assert_has(&site.run("ccdt convert", 0).0, "CN=QM1");
+    site.run("put ORDERS x", 0);
+}
+
+/// One entry with an MQCD of version 7, which begins at byte 24.
+fn binary_table(address: &str, cipher: &str, peer: &str) -> Vec<u8> {
+    let content = 1886 + peer.len();
+    let mut file = vec![0_u8; 24 + content + 4];
+    let numbers: [(usize, usize); 8] = [
+        (4, 20 + content),
+        (8, content),
+        (44, 7),
+        (48, 6),
+        (52, 2),
+        (1516, 1748),
+        (1708, peer.len()),
+        (1780, 6),
+    ];
+    for (offset, number) in numbers {
+        file[offset..offset + 4].copy_from_slice(&u32::try_from(number).unwrap().to_le_bytes());
+    }
+    let texts: [(usize, &str); 6] = [
+        (0, "AMQR"),
+        (24, "APP.SVRCONN"),
+        (1048, address),
+        (1672, cipher),
+        (1904, "\x01\x01\x01\x01\x01\x01"),
+        (1910, peer),
+    ];
+    for (offset, text) in texts {
+        file[offset..offset + text.len()].copy_from_slice(text.as_bytes());
+    }
+    file
 }
 
 #[tokio::test]

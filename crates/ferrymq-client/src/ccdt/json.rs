@@ -4,6 +4,7 @@ use std::fmt;
 use std::ops::RangeInclusive;
 
 use serde::de::{self, DeserializeSeed, MapAccess, SeqAccess, Visitor};
+use serde::{Serialize, Serializer};
 use serde_json::Number;
 
 use super::Problem;
@@ -20,6 +21,7 @@ fn excerpt(text: &str) -> String {
 }
 
 /// Unlike `serde_json::Value`, it keeps duplicate keys and their order.
+#[derive(Debug)]
 pub(super) enum Value {
     Null,
     Bool(bool),
@@ -29,7 +31,30 @@ pub(super) enum Value {
     Object(Vec<(String, Value)>),
 }
 
+impl Serialize for Value {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        match self {
+            Self::Null => to.serialize_unit(),
+            Self::Bool(value) => value.serialize(to),
+            Self::Number(number) => number.serialize(to),
+            Self::String(text) => text.serialize(to),
+            Self::Array(items) => items.serialize(to),
+            Self::Object(members) => {
+                to.collect_map(members.iter().map(|(key, value)| (key, value)))
+            }
+        }
+    }
+}
+
 impl Value {
+    pub(super) fn member_mut(&mut self, key: &str) -> Option<&mut Self> {
+        let Self::Object(members) = self else {
+            return None;
+        };
+        let member = members.iter_mut().find(|member| member.0 == key)?;
+        Some(&mut member.1)
+    }
+
     fn is_null(&self) -> bool {
         matches!(self, Self::Null)
     }

@@ -1,5 +1,9 @@
-//! The client channel definition table (CCDT): IBM MQ's JSON format, its sources, and the choice among its entries.
+//! The client channel definition table (CCDT): IBM MQ's JSON and binary formats, its sources, and the choice among its entries.
 
+mod binary;
+#[cfg(test)]
+mod binary_tests;
+mod convert;
 mod json;
 mod parse;
 mod proxy;
@@ -18,6 +22,7 @@ use ferrymq_types::{ChannelName, CipherSpec, ReasonCode};
 
 use crate::Reconnect;
 
+pub use convert::{CcdtDocument, CipherChange};
 pub(crate) use parse::{PORT_DEFAULT, target};
 pub use selection::QueueManagerSelector;
 pub use source::{CcdtSource, LoadedCcdt};
@@ -74,7 +79,7 @@ pub enum Affinity {
 #[error("{path}: {text}")]
 #[non_exhaustive]
 pub struct Problem {
-    /// Its JSON path, such as `$.channel[0].name`.
+    /// Its JSON path, such as `$.channel[0].name`, or the damaged entry of a binary table.
     pub path: String,
     /// The cause.
     pub text: String,
@@ -102,13 +107,10 @@ pub enum CcdtError {
     /// It exceeds [`CCDT_BYTES_MAX`].
     #[error("the table is larger than the limit of {} MiB", CCDT_BYTES_MAX >> 20)]
     TooLarge,
-    /// IBM MQ's binary format.
-    #[error(
-        "this is a binary table (AMQCLCHL.TAB), and only JSON is supported: dump its channels with IBM MQ's `dmpmqcfg -n`, \
-         load them with `ferrymq mqsc -f FILE`, and write JSON with `ferrymq ccdt export`"
-    )]
+    /// Never returned; kept for programs that match on it.
+    #[error("this is a binary table")]
     Binary,
-    /// Wrong syntax or value, or a missing or duplicate key.
+    /// Wrong syntax or value, a missing or duplicate key, or a damaged binary table.
     #[error(transparent)]
     Invalid(#[from] Problem),
     /// No entry has the requested name.
@@ -136,12 +138,12 @@ impl CcdtError {
 }
 
 impl Ccdt {
-    /// Parses a table in UTF-8, UTF-16 or UTF-32.
+    /// Parses a binary table (`AMQCLCHL.TAB`), or JSON in UTF-8, UTF-16 or UTF-32.
     ///
     /// # Errors
-    /// [`CcdtError::Invalid`], [`CcdtError::Binary`] or [`CcdtError::TooLarge`].
+    /// [`CcdtError::Invalid`] or [`CcdtError::TooLarge`].
     pub fn parse(bytes: &[u8]) -> Result<Self, CcdtError> {
-        let (entries, warnings) = parse::table(bytes)?;
+        let (entries, warnings) = parse::table(&parse::document(bytes)?)?;
         let mut by_name: HashMap<String, Vec<usize>> = HashMap::new();
         for (index, entry) in entries.iter().enumerate() {
             by_name

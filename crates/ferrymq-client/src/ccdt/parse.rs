@@ -6,30 +6,33 @@
 use ferrymq_conversion::text_file::{self, Syntax};
 use ferrymq_tls::PeerPattern;
 use ferrymq_transport::Target;
-use ferrymq_types::{ChannelName, CipherSpec, MESSAGE_LENGTH_MAX, QueueManagerName};
+use ferrymq_types::{
+    ChannelName, CipherSpec, CipherSpecError, MESSAGE_LENGTH_MAX, QueueManagerName,
+};
 
-use super::json::{self, Field};
+use super::json::{self, Field, Value};
 use super::unknown_keys::{UnknownKey, UnknownKeys};
-use super::{Affinity, CCDT_BYTES_MAX, CcdtError, Entry, Problem};
+use super::{Affinity, CCDT_BYTES_MAX, CcdtError, Entry, Problem, binary};
 use crate::Reconnect;
 
 /// The port of a connection that names none.
 pub(crate) const PORT_DEFAULT: u16 = 1414;
 
-/// The first bytes of a binary table.
-const BINARY_MAGIC: &[u8] = b"AMQR";
-
-pub(super) fn table(bytes: &[u8]) -> Result<(Vec<Entry>, Vec<Problem>), CcdtError> {
-    if bytes.starts_with(BINARY_MAGIC) {
-        return Err(CcdtError::Binary);
-    }
+/// The JSON of a table in either format.
+pub(super) fn document(bytes: &[u8]) -> Result<Value, CcdtError> {
     if bytes.len() as u64 > CCDT_BYTES_MAX {
         return Err(CcdtError::TooLarge);
     }
+    if bytes.starts_with(binary::MAGIC) {
+        return Ok(json::parse(&binary::to_json(bytes)?)?);
+    }
     let text = text_file::decode(bytes, Syntax::Json).map_err(|error| Problem::new("$", error))?;
-    let document = json::parse(&text)?;
+    Ok(json::parse(&text)?)
+}
+
+pub(super) fn table(document: &Value) -> Result<(Vec<Entry>, Vec<Problem>), CcdtError> {
     let unknown = UnknownKeys::default();
-    let [_, channels] = Field::root(&document, &unknown).members(["$schema", "channel"])?;
+    let [_, channels] = Field::root(document, &unknown).members(["$schema", "channel"])?;
     let channels = channels.required()?.items()?;
     let at_root = unknown.take();
     if let Some(key) = at_root.iter().find(|key| key.is_security) {
@@ -229,6 +232,10 @@ impl EntryReader<'_> {
         if secure {
             match CipherSpec::parse(cipher.text()?) {
                 Ok(spec) => self.entry.cipher_spec = Some(spec),
+                Err(error @ CipherSpecError::Unsupported(_)) => {
+                    let advice = "`ferrymq ccdt convert --replace-ciphers` replaces it";
+                    self.unusable(cipher.problem(format!("{error} ({advice})")));
+                }
                 Err(error) => self.unusable(cipher.problem(error)),
             }
         }

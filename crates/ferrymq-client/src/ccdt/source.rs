@@ -14,7 +14,7 @@ use ureq::http::Uri;
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
 
 use super::selection::{Selection, fnv1a};
-use super::{CCDT_BYTES_MAX, Ccdt, CcdtError, QueueManagerSelector, proxy};
+use super::{CCDT_BYTES_MAX, Ccdt, CcdtError, QueueManagerSelector, binary, proxy};
 use crate::{ConnectionError, lock, platform};
 
 /// The time limit for fetching a URL.
@@ -94,6 +94,18 @@ impl LoadedCcdt {
     #[must_use]
     pub fn table(&self) -> &Ccdt {
         &self.table
+    }
+
+    /// Whether it has IBM MQ's binary format.
+    #[must_use]
+    pub fn is_binary(&self) -> bool {
+        self.bytes.starts_with(binary::MAGIC)
+    }
+
+    /// The content of the file or URL.
+    #[must_use]
+    pub fn bytes(&self) -> &[u8] {
+        &self.bytes
     }
 
     /// Why the source could not be loaded, if this is the last good copy.

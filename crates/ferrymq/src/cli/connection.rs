@@ -28,6 +28,18 @@ pub(crate) enum CcdtCommand {
         #[arg(long, value_name = "PORT", requires = "jms", value_parser = clap::value_parser!(u16).range(1..))]
         amqp_port: Option<u16>,
     },
+    /// Write a binary or JSON table as JSON
+    Convert {
+        /// The table [default: --ccdt, MQCCDTURL, MQCHLLIB + MQCHLTAB, the context]
+        #[arg(value_name = "FILE|URL")]
+        table: Option<String>,
+        /// Replace this file atomically [default: stdout]
+        #[arg(long, value_name = "FILE")]
+        out: Option<PathBuf>,
+        /// Replace the CipherSpecs that only IBM MQ supports, and list each change
+        #[arg(long)]
+        replace_ciphers: bool,
+    },
     /// Check a table; exits with status 2 if it is invalid or an entry cannot be used
     Validate {
         /// The table [default: --ccdt, MQCCDTURL, MQCHLLIB + MQCHLTAB, the context]

@@ -1,16 +1,16 @@
-//! `ferrymq ccdt`: export, check and try client channel definition tables.
+//! `ferrymq ccdt`: export, convert, check and try client channel definition tables.
 
 use std::fs;
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use ferrymq_client::ccdt::{Affinity, Ccdt, Entry};
+use ferrymq_client::ccdt::{Affinity, Ccdt, CcdtDocument, Entry, LoadedCcdt};
 use ferrymq_client::{Candidate, CcdtSource, ClientError, Connector, ReasonCode, Reconnect, Route};
 use ferrymq_journal::{Writers, replace_file};
 use futures::StreamExt as _;
 use serde::Serialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::jms_url::failover_url;
 use crate::cli::CcdtCommand;
@@ -42,6 +42,20 @@ pub(crate) async fn run(invocation: &mut Invocation, command: CcdtCommand) -> Re
             ..
         } => export_jms_url(invocation, amqp_port).await,
         CcdtCommand::Export { out, .. } => export(invocation, out.as_deref()).await,
+        CcdtCommand::Convert {
+            table,
+            out,
+            replace_ciphers,
+        } => {
+            let source = source(invocation, table)?;
+            convert(
+                &source,
+                out.as_deref(),
+                replace_ciphers,
+                &mut invocation.output,
+            )
+            .await
+        }
         CcdtCommand::Validate { table } => {
             validate(&source(invocation, table)?, &mut invocation.output).await
         }
@@ -109,16 +123,68 @@ async fn export_jms_url(invocation: &mut Invocation, port: Option<u16>) -> Resul
 
 async fn export(invocation: &mut Invocation, out: Option<&Path>) -> Result<(), Failure> {
     let (table, text) = fetch(invocation).await?;
-    let output = &mut invocation.output;
-    warn(&table, output);
+    write(&table, &text, out, json!({}), &mut invocation.output)
+}
+
+async fn convert(
+    source: &CcdtSource,
+    out: Option<&Path>,
+    replace_ciphers: bool,
+    output: &mut Output,
+) -> Result<(), Failure> {
+    let loaded = load_current(source).await?;
+    if loaded.is_binary() {
+        if let Some(path) = out
+            && path.is_file()
+            && fs::read(path).is_ok_and(|present| present == loaded.bytes())
+        {
+            return Err(Failure::Usage(format!(
+                "--out would replace the binary table {}, which cannot be converted back; name another file",
+                path.display()
+            )));
+        }
+        output.remark("settings that have no effect in FerryMQ, such as LOCLADDR, SHARECNV, COMPMSG and USERID, are left out");
+    }
+    let mut document = CcdtDocument::parse(loaded.bytes()).map_err(|error| source.error(error))?;
+    let mut changes = Vec::new();
+    if replace_ciphers {
+        for change in document.replace_old_cipher_specs() {
+            let (entry, channel) = (change.entry, change.channel.as_str());
+            let (old, new) = (change.old, change.new);
+            output.remark(&format!(
+                "$.channel[{entry}] ({channel}): replacing {old} with {new}"
+            ));
+            changes.push(json!({"entry": entry, "channel": channel, "old": old, "new": new}));
+        }
+    }
+    let text = format!("{document}\n");
+    let table = Ccdt::parse(text.as_bytes()).map_err(|error| {
+        Failure::Usage(format!(
+            "cannot convert {source}: as indented JSON, {error}; split it"
+        ))
+    })?;
+    write(&table, &text, out, json!({"changes": changes}), output)
+}
+
+/// Prints a table, or writes it to `out` and prints a summary. `summary` has the command's own JSON members.
+fn write(
+    table: &Ccdt,
+    text: &str,
+    out: Option<&Path>,
+    mut summary: Value,
+    output: &mut Output,
+) -> Result<(), Failure> {
+    warn(table, output);
     let Some(path) = out else {
         return output.exact(text.trim_end());
     };
     replace(path, text.trim_end())
         .map_err(|error| Failure::System(format!("cannot write {}: {error}", path.display())))?;
+    summary["file"] = json!(path.to_string_lossy());
+    summary["entries"] = json!(table.entries().len());
     output.answer(
-        &format!("Wrote {} to {}.", entries(&table), path.display()),
-        &json!({"file": path.to_string_lossy(), "entries": table.entries().len()}),
+        &format!("Wrote {} to {}.", entries(table), path.display()),
+        &summary,
     )
 }
 
@@ -145,11 +211,17 @@ fn warn(table: &Ccdt, output: &Output) {
     }
 }
 
-async fn validate(source: &CcdtSource, output: &mut Output) -> Result<(), Failure> {
+/// The table as it is now, never its last good copy.
+async fn load_current(source: &CcdtSource) -> Result<LoadedCcdt, Failure> {
     let loaded = source.load().await?;
     if let Some(error) = loaded.stale() {
         return Err(source.error(error.clone()).into());
     }
+    Ok(loaded)
+}
+
+async fn validate(source: &CcdtSource, output: &mut Output) -> Result<(), Failure> {
+    let loaded = load_current(source).await?;
     let table = loaded.table();
     if output.is_text() {
         warn(table, output);

@@ -1,4 +1,4 @@
-"""Decodes a JSON CCDT and checks its keys and types."""
+"""Decodes a CCDT and checks its keys and types."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from ..errors import CcdtError
+from . import _binary
 
 SIZE_BYTES_MAX = 16 * 1024 * 1024
 
@@ -74,11 +75,8 @@ def load(data: bytes, unknown: list[UnknownKey] | None = None) -> Any:
     """
     if len(data) > SIZE_BYTES_MAX:
         raise CcdtError(f"the table is larger than {SIZE_BYTES_MAX // 2**20} MiB")
-    if data.startswith(b"AMQR"):
-        raise CcdtError(
-            "this is a binary channel table (AMQCLCHL.TAB), and only JSON is supported. List its "
-            "channels with IBM's `runmqsc -n`, define them here, and run `ferrymq ccdt export`"
-        )
+    if data.startswith(_binary.MAGIC):
+        data = _binary.to_json(data, SIZE_BYTES_MAX)
     try:
         text = data.decode(json.detect_encoding(data)).lstrip("\ufeff").removesuffix("\x1a")
         text = text.replace("\r\n", "\n").replace("\r", "\n")

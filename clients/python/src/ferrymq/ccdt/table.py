@@ -1,4 +1,4 @@
-"""Turns a JSON CCDT into channel definitions."""
+"""Turns a CCDT into channel definitions."""
 
 from __future__ import annotations
 
@@ -147,6 +147,7 @@ def _obstacles(entry: dict[str, Any], path: str) -> Iterator[tuple[str, str]]:
     cipher_spec = security.get("cipherSpecification")
     if cipher_spec and _cipher_spec(cipher_spec) not in CIPHER_SPECS:
         text = f"unsupported cipher spec {cipher_spec[:60]!r}; use ANY_TLS12_OR_HIGHER"
+        text += " (`ferrymq ccdt convert --replace-ciphers` replaces old ones)"
         yield "transmissionSecurity.cipherSpecification", text
     if peer_name := security.get("certificatePeerName"):
         key = "transmissionSecurity.certificatePeerName"
