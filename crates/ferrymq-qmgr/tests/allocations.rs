@@ -1,12 +1,15 @@
-//! Counts the allocations of a whole node, from the gRPC listener to the journal, for each pipelined put.
+//! Counts the allocations of a whole node, from the gRPC listener to the journal, for each pipelined put and for monitoring.
 //!
-//! It is a program of its own, with one test, because the count includes every thread but the client's.
+//! It is a program of its own, whose tests take turns, because the count includes every thread but the client's.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
-use std::net::SocketAddr;
+use std::io::{Read, Write};
+use std::net::{SocketAddr, TcpStream};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use ferrymq_proto::admin_v1::{RunMqscCommandsRequest, admin_client::AdminClient};
 use ferrymq_proto::v1::messaging_client::MessagingClient;
 use ferrymq_proto::v1::{self, session_answer::Answer, session_call::Call};
 use ferrymq_qmgr::dev::{self, DevOptions};
@@ -24,8 +27,11 @@ const PUTS_PER_FRAME: u64 = 128;
 const FRAMES: u64 = 32;
 
 static ALLOCATIONS: AtomicU64 = AtomicU64::new(0);
+static NETWORK_ALLOCATIONS: AtomicU64 = AtomicU64::new(0);
+static TURN: Mutex<()> = Mutex::new(());
 
 thread_local! {
+    static IS_NETWORK: Cell<bool> = const { Cell::new(false) };
     static IS_CLIENT: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -36,6 +42,9 @@ struct Counting;
 // SAFETY: every call goes to the system's allocator as it came.
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        if IS_NETWORK.get() {
+            NETWORK_ALLOCATIONS.fetch_add(1, Ordering::Relaxed);
+        }
         if !IS_CLIENT.get() {
             ALLOCATIONS.fetch_add(1, Ordering::Relaxed);
         }
@@ -138,6 +147,7 @@ impl Session {
 #[allow(clippy::print_stdout, reason = "the figure is shown with --nocapture")]
 fn a_pipelined_put_makes_few_allocations() {
     IS_CLIENT.set(true);
+    let _turn = TURN.lock();
     let runtime = || Builder::new_current_thread().enable_all().build().unwrap();
     let directory = tempfile::tempdir().unwrap();
     let options = DevOptions {
@@ -162,4 +172,85 @@ fn a_pipelined_put_makes_few_allocations() {
     let puts = 2 * FRAMES * PUTS_PER_FRAME;
     println!("{allocations} allocations for {puts} puts");
     assert!((puts..=ALLOCATIONS_PER_PUT_MAX * puts).contains(&allocations));
+}
+
+/// The least of several runs, because the node's periodic tasks allocate too.
+fn fewest(counter: &AtomicU64, mut operation: impl FnMut()) -> u64 {
+    let runs = (0..5).map(|_| {
+        let before = counter.load(Ordering::Relaxed);
+        operation();
+        counter.load(Ordering::Relaxed) - before
+    });
+    runs.fold(u64::MAX, u64::min)
+}
+
+#[test]
+fn more_queues_burden_neither_one_display_nor_the_network_thread_of_a_scrape() {
+    IS_CLIENT.set(true);
+    let _turn = TURN.lock();
+    let runtime = || Builder::new_current_thread().enable_all().build().unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let mut config = dev::config(&DevOptions {
+        data_dir: directory.path().join("data"),
+        port: 0,
+    });
+    config.listen.metrics = Some(config.listen.mq);
+    let shutdown = CancellationToken::new();
+    let (stop, (ready, addresses)) = (shutdown.clone(), std::sync::mpsc::channel());
+    let node = std::thread::spawn(move || {
+        IS_NETWORK.set(true);
+        let run = ferrymq_qmgr::run(config, stop, move |node| {
+            ready.send((node.mq, node.metrics)).unwrap()
+        });
+        runtime().block_on(Box::pin(run)).unwrap();
+    });
+    let ((mq, metrics), client) = (addresses.recv().expect("the node starts"), runtime());
+    let endpoint = tonic::transport::Endpoint::from_shared(format!("http://{mq}")).unwrap();
+    let mut admin = AdminClient::new(client.block_on(endpoint.connect()).unwrap());
+    let mut mqsc = |commands: Vec<String>| {
+        let request = RunMqscCommandsRequest {
+            queue_manager: String::new(),
+            commands,
+        };
+        let response = client.block_on(admin.run_mqsc_commands(request)).unwrap();
+        for answer in response.into_inner().answers {
+            assert_eq!(answer.completion_code, 0, "{:?}", answer.lines);
+        }
+    };
+    let scrape = || {
+        let mut stream = TcpStream::connect(metrics.unwrap()).unwrap();
+        stream
+            .write_all(b"GET /metrics HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
+            .unwrap();
+        let mut text = String::new();
+        stream.read_to_string(&mut text).unwrap();
+        assert!(text.contains(r#"queue="Q0""#), "{text}");
+    };
+    let [few, many] = [0..25, 25..250].map(|numbers| {
+        mqsc(
+            numbers
+                .clone()
+                .map(|n| format!("DEFINE QLOCAL(Q{n})"))
+                .collect(),
+        );
+        // Each has a dynamic queue.
+        mqsc(
+            numbers
+                .map(|n| format!("DEFINE SUB(S{n}) TOPICSTR('t') DESTCLAS(MANAGED)"))
+                .collect(),
+        );
+        let display = || mqsc(vec!["DISPLAY QLOCAL(Q0) CURDEPTH".to_owned()]);
+        [
+            fewest(&ALLOCATIONS, display),
+            fewest(&NETWORK_ALLOCATIONS, scrape),
+        ]
+    });
+    drop(client);
+    shutdown.cancel();
+    node.join().unwrap();
+    let is_flat = |(few, many): (u64, u64)| 2 * many <= 3 * few;
+    assert!(
+        few.into_iter().zip(many).all(is_flat),
+        "{few:?} became {many:?}"
+    );
 }
