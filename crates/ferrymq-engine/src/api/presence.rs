@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ferrymq_selector::{QueuedFields, Selector};
-use ferrymq_types::{ClusterName, CorrelationId, MessageId, QueueName};
+use ferrymq_types::{ClusterName, CorrelationId, MessageDescriptor, MessageId, QueueName};
 
 use super::reading::MatchIds;
 
@@ -114,22 +114,26 @@ impl ConsumerFilter {
         !self.has_ids() && self.selector.is_none()
     }
 
-    /// The entries of `consumers` that ask for a message. Those for other correlation ids are not visited.
-    pub(crate) fn matching<'a, V>(
-        consumers: &'a BTreeMap<Self, V>,
-        message: &'a QueuedFields<'a>,
-    ) -> impl Iterator<Item = (&'a Self, &'a V)> {
-        let with = move |correlation_id| {
-            let first = Self {
-                correlation_id,
-                ..Self::default()
-            };
-            let from_first = consumers.range(first..);
-            from_first.take_while(move |(filter, _)| filter.correlation_id == correlation_id)
-        };
-        with(None)
-            .chain(with(Some(message.descriptor().correlation_id)))
-            .filter(move |(filter, _)| filter.matches(message))
+    /// Its first id alone. The filters that share it follow the result without a gap.
+    pub(crate) fn leading_id(&self) -> Self {
+        let lacks_correlation = self.correlation_id.is_none();
+        Self {
+            correlation_id: self.correlation_id,
+            message_id: self.message_id.filter(|_| lacks_correlation),
+            group_id: self
+                .group_id
+                .filter(|_| lacks_correlation && self.message_id.is_none()),
+            selector: None,
+        }
+    }
+
+    /// The values of [`Self::leading_id`] with which a filter by id can match a message.
+    pub(crate) fn leading_ids(descriptor: &MessageDescriptor) -> [Self; 3] {
+        let mut all = <[Self; 3]>::default();
+        all[0].correlation_id = Some(descriptor.correlation_id);
+        all[1].message_id = Some(descriptor.message_id);
+        all[2].group_id = Some(descriptor.group_id);
+        all
     }
 
     pub(crate) fn matches(&self, message: &QueuedFields<'_>) -> bool {

@@ -56,7 +56,8 @@ impl Engine {
                 transmit_handler!(self).serve_channel(step, woken);
             }
             self.forwarding.note_available(woken.queue);
-            self.redistribution.note_available(woken, step.now);
+            self.redistribution
+                .note_available(&self.bodies, woken, step.now);
         }
     }
 

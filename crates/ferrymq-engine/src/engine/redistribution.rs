@@ -8,13 +8,19 @@ use crate::catalog::ChangedQueues;
 use crate::handlers::provisioning::provisioning_handler;
 use crate::handlers::readers::reader_handler;
 use crate::handlers::redistribute::redistribute_handler;
+use crate::handlers::transmit::transmit_handler;
 use crate::requests::Pending;
 
 impl Engine {
     /// Moves messages after the consumers here have been served, and then serves the channels.
     pub(super) fn redistribute(&mut self, step: &mut Step<'_>) {
         if self.redistribution.is_due(step.now) {
-            redistribute_handler!(self).redistribute(step);
+            let released = redistribute_handler!(self).redistribute(step);
+            for queue in released {
+                if let Some(channel) = self.queues.get(queue).and_then(|q| q.sender().cloned()) {
+                    transmit_handler!(self).serve_sender(step, &channel);
+                }
+            }
             self.serve(step);
         }
     }
@@ -36,9 +42,8 @@ impl Engine {
             }
         };
         self.adopt_outboxes(&keys, now);
-        let aimed = ids.filter(|_| !channels_changed);
         self.redistribution
-            .adopt(&self.catalog, &self.queues, &self.requests, aimed, now);
+            .adopt(&self.catalog, &self.queues, &self.requests, ids, now);
         self.redistribution.note_max_depths(&self.queues, ids);
         if channels_changed {
             self.redistribution.adopt_orphans(&self.catalog, now);

@@ -24,14 +24,11 @@ enum Shape {
 
 impl Shape {
     /// The hashes under which the candidates for a message are listed.
-    fn hashes(&self, entry: &Entry, message: Option<&Message>) -> [Option<u32>; 2] {
-        match (self, message) {
+    fn hashes(&self, entry: &Entry, fields: Option<QueuedFields<'_>>) -> [Option<u32>; 2] {
+        match (self, fields) {
             (Self::Id(id), _) => id.hashes(entry).map(|hash| (hash != 0).then_some(hash)),
             (Self::Fields(_), None) => [Some(ALL), None],
-            (Self::Fields(names), Some(message)) => {
-                // No indexed field depends on the backout count or the time.
-                let fields =
-                    QueuedFields::new(&message.descriptor, message.front(), 0, Timestamp::ZERO);
+            (Self::Fields(names), Some(fields)) => {
                 let add = |hash, name: &String| Some(hash_value(hash, &fields.get(name)?));
                 [names.iter().try_fold(1, add), None]
             }
@@ -134,9 +131,14 @@ impl<T: Ord> Default for SelectorIndex<T> {
     }
 }
 
-impl<T: Ord + Copy> SelectorIndex<T> {
+impl<T: Ord + Clone> SelectorIndex<T> {
     pub(crate) fn is_empty(&self) -> bool {
         self.by_shape.is_empty() && self.others.is_empty()
+    }
+
+    /// The number of owners that are candidates for every message.
+    pub(crate) fn unindexed(&self) -> usize {
+        self.others.len()
     }
 
     /// Whether a lookup is narrower with the message than with its entry alone.
@@ -152,21 +154,21 @@ impl<T: Ord + Copy> SelectorIndex<T> {
         for Alternative { shape, hashes } in alternatives.iter() {
             if self.by_shape.len() < SELECTOR_SHAPES_MAX || self.by_shape.contains_key(shape) {
                 let listed = self.by_shape.entry(shape.clone()).or_default();
-                listed.extend(hashes.map(|hash| (hash, owner)));
+                listed.extend(hashes.map(|hash| (hash, owner.clone())));
             } else {
-                self.others.insert((ALL, owner));
+                self.others.insert((ALL, owner.clone()));
             }
         }
     }
 
     pub(crate) fn remove(&mut self, equality: Option<&Equality>, owner: T) {
-        self.others.remove(&(ALL, owner));
+        self.others.remove(&(ALL, owner.clone()));
         for Alternative { shape, hashes } in equality.iter().flat_map(|it| it.0.iter()) {
             let Some(listed) = self.by_shape.get_mut(shape) else {
                 continue;
             };
             for hash in hashes {
-                listed.remove(&(*hash, owner));
+                listed.remove(&(*hash, owner.clone()));
             }
             if listed.is_empty() {
                 self.by_shape.remove(shape);
@@ -181,15 +183,28 @@ impl<T: Ord + Copy> SelectorIndex<T> {
         message: Option<&'a Message>,
         first: T,
     ) -> impl Iterator<Item = impl Iterator<Item = T>> {
+        // No indexed field depends on the backout count or the time.
+        let fields =
+            message.map(|it| QueuedFields::new(&it.descriptor, it.front(), 0, Timestamp::ZERO));
+        self.lists(entry, fields, first).map(Iterator::cloned)
+    }
+
+    /// As [`Self::candidates`], for the fields of a message.
+    pub(crate) fn lists<'a>(
+        &'a self,
+        entry: &'a Entry,
+        fields: Option<QueuedFields<'a>>,
+        first: T,
+    ) -> impl Iterator<Item = impl Iterator<Item = &'a T>> {
         let indexed = self.by_shape.iter().flat_map(move |(shape, listed)| {
-            let hashes = shape.hashes(entry, message).into_iter().flatten();
+            let hashes = shape.hashes(entry, fields).into_iter().flatten();
             hashes.map(move |hash| (hash, listed))
         });
         indexed
             .chain([(ALL, &self.others)])
             .map(move |(hash, listed)| {
-                let from_first = listed.range((hash, first)..);
-                from_first.map_while(move |it| (it.0 == hash).then_some(it.1))
+                let from_first = listed.range((hash, first.clone())..);
+                from_first.map_while(move |it| (it.0 == hash).then_some(&it.1))
             })
     }
 }

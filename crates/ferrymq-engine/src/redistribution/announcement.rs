@@ -41,6 +41,10 @@ pub(super) struct Draft {
     next: Bookmark<ObjectId>,
     granted: BTreeMap<QueueName, Offer>,
     has_messages: bool,
+    /// An offer of `granted` is not in the current presence.
+    has_news: bool,
+    /// The progress of [`Announcement::clean_up`].
+    cleaned: Bookmark<QueueName>,
 }
 
 impl Draft {
@@ -142,6 +146,32 @@ impl Announcement {
         }
     }
 
+    fn offer(&self, queue: &QueueName) -> Option<&Offer> {
+        self.current.as_ref()?.offers.get(queue)
+    }
+
+    /// Frees one page of an announced draft, and of the counts of ended offers. Returns whether that was all.
+    pub(super) fn clean_up(&mut self, page: &mut Page, draft: &mut Draft) -> bool {
+        for _ in 0..Page::ENTRIES.min(draft.wanted.len()) {
+            draft.wanted.pop_first();
+            draft.granted.pop_first();
+        }
+        let mut ended = Vec::new();
+        let is_complete = page.visit(
+            &mut draft.cleaned,
+            |rest| self.arrivals.range(rest),
+            |queue, _| {
+                if self.offer(queue).is_none() {
+                    ended.push(queue.clone());
+                }
+            },
+        );
+        for queue in &ended {
+            self.arrivals.remove(queue);
+        }
+        is_complete && draft.wanted.is_empty()
+    }
+
     fn answer(&self, step: &mut Step<'_>, id: RequestId) {
         let reply = Reply::Client(ClientReply::Presence(self.current.clone()));
         step.reply(id, Position::ZERO, Ok(reply));
@@ -161,6 +191,18 @@ fn room_of(queue: &QueueState, offer: &Offer) -> u32 {
         room = room.min((max_depth.div_ceil(2)).saturating_sub(queue.available_len() as u64));
     }
     u32::try_from(room).unwrap_or(u32::MAX)
+}
+
+/// All but the offers, which a review compares as it grants them.
+fn status_of(presence: &Presence) -> impl Eq {
+    let Presence {
+        cluster,
+        offers: _,
+        draining,
+        full,
+        lacks_space,
+    } = presence;
+    (cluster, draining, full, lacks_space)
 }
 
 fn can_be_read(queue: &QueueState) -> bool {
@@ -247,6 +289,7 @@ impl Redistribution {
             draft.has_messages |= queue.depth() > 0;
             if let room @ 1.. = room_of(queue, offer) {
                 self.announcement.grant(queue.name(), room, offer);
+                draft.has_news |= self.announcement.offer(queue.name()) != Some(&*offer);
                 draft
                     .granted
                     .insert(queue.name().clone(), std::mem::take(offer));
@@ -261,15 +304,27 @@ impl Redistribution {
         &mut self,
         catalog: &Catalog,
         queues: &Queues,
-        draft: Draft,
+        draft: &mut Draft,
         step: &mut Step<'_>,
     ) -> bool {
         let cluster = self.cluster.clone();
-        let built = cluster.map(|cluster| self.presence(cluster, catalog, queues, draft));
-        let (presence, has_messages) = built.unzip();
+        let presence = cluster.map(|cluster| self.presence(cluster, catalog, queues));
+        let mut empty = Draft::default();
+        let draft = if self.accepts_messages(catalog) {
+            draft
+        } else {
+            &mut empty
+        };
+        let has_messages = presence
+            .as_ref()
+            .map(|it| draft.has_messages || !it.draining.is_empty());
         let announcement = &mut self.announcement;
-        if presence.as_ref() != announcement.current.as_deref() {
-            announcement.current = presence.map(Arc::new);
+        let current = announcement.current.as_deref();
+        if presence.as_ref().map(status_of) != current.map(status_of)
+            || current.is_some_and(|it| draft.has_news || it.offers.len() != draft.granted.len())
+        {
+            let offers = std::mem::take(&mut draft.granted).into_inner();
+            announcement.current = presence.map(|it| Arc::new(Presence { offers, ..it }));
             if let Some(id) = announcement.watcher.take() {
                 announcement.answer(step, id);
             }
@@ -278,13 +333,8 @@ impl Redistribution {
         has_messages.is_some_and(|has| has || full.any(|q| q.depth() > 0))
     }
 
-    fn presence(
-        &mut self,
-        cluster: ClusterName,
-        catalog: &Catalog,
-        queues: &Queues,
-        draft: Draft,
-    ) -> (Presence, bool) {
+    /// The presence without its offers.
+    fn presence(&mut self, cluster: ClusterName, catalog: &Catalog, queues: &Queues) -> Presence {
         let mut presence = Presence::new(cluster);
         presence.lacks_space = !catalog.puts_allowed();
         self.announcement.review_full_queues(queues);
@@ -302,15 +352,7 @@ impl Redistribution {
             let holding = holding.filter(|q| takes_part(catalog, q));
             let names = holding.take(DRAINING_QUEUES_MAX).map(|q| q.name().clone());
             presence.draining = names.collect();
-            let has_messages = !presence.draining.is_empty();
-            return (presence, has_messages);
         }
-        if !self.accepts_messages(catalog) {
-            return (presence, false);
-        }
-        presence.offers = draft.granted.into_inner();
-        let arrivals = &mut self.announcement.arrivals;
-        arrivals.retain(|queue, _| presence.offers.contains_key(queue));
-        (presence, draft.has_messages)
+        presence
     }
 }

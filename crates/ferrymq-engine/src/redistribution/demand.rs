@@ -9,6 +9,7 @@ use ferrymq_selector::QueuedFields;
 use ferrymq_types::{ObjectId, Timestamp};
 
 use super::Claim;
+use super::filters::Filters;
 use crate::api::{ConnectionId, ConsumerFilter, HandleId, MatchIds, Readiness, RequestId};
 use crate::connections::Connections;
 use crate::limits::{INTERESTS_MAX, MOVE_REST, POLLING_PERIOD, PRESENCE_INTERVAL};
@@ -18,7 +19,7 @@ use crate::work::{BTreeMap, Bookmark, Page, Rest};
 
 #[derive(Debug, Default)]
 pub(super) struct Demand {
-    interests: BTreeMap<ObjectId, BTreeMap<ConsumerFilter, Interest>>,
+    interests: BTreeMap<ObjectId, Filters<Interest>>,
     handles: BTreeMap<(ConnectionId, HandleId), (ObjectId, ConsumerFilter)>,
     /// Waiting gets that no entry of `handles` covers.
     waits: BTreeMap<RequestId, (ObjectId, ConsumerFilter)>,
@@ -30,13 +31,13 @@ pub(super) struct DemandReview {
     handles: Bookmark<(ConnectionId, HandleId)>,
     waits: Bookmark<RequestId>,
     interests: Bookmark<ObjectId, Bookmark<ConsumerFilter>>,
-    changed: BTreeMap<ObjectId, bool>,
+    changed: BTreeMap<ObjectId, Vec<ConsumerFilter>>,
     is_unsettled: bool,
 }
 
 impl DemandReview {
-    /// The queues whose claims changed, and whether one of them became weaker.
-    pub(super) fn take_changed(&mut self) -> BTreeMap<ObjectId, bool> {
+    /// The queues whose claims changed, with the filters whose claims became weaker.
+    pub(super) fn take_changed(&mut self) -> BTreeMap<ObjectId, Vec<ConsumerFilter>> {
         std::mem::take(&mut self.changed)
     }
 
@@ -195,20 +196,19 @@ impl Demand {
     ) -> Option<&mut Interest> {
         let interests = self.interests.entry(queue).or_default();
         let is_full = interests.len() >= INTERESTS_MAX && !filter.is_any();
-        let interest = match interests.entry(filter.clone()) {
-            Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(_) if is_full => return None,
-            Entry::Vacant(new) => new.insert(Interest {
-                since: now,
-                holders: 0,
-                used: now,
-                polled: None,
-                missed: None,
-                keeps_missing: false,
-                keeps: Readiness::Waiting,
-                is_reviewed: false,
-            }),
-        };
+        if is_full && !interests.contains_key(filter) {
+            return None;
+        }
+        let interest = interests.get_or_insert_with(filter, || Interest {
+            since: now,
+            holders: 0,
+            used: now,
+            polled: None,
+            missed: None,
+            keeps_missing: false,
+            keeps: Readiness::Waiting,
+            is_reviewed: false,
+        });
         interest.used = now;
         interest.is_reviewed &= interest.keeps == Readiness::Waiting;
         interest.keeps = Readiness::Waiting;
@@ -269,9 +269,13 @@ impl Demand {
         let mut check = |queue: ObjectId, filter: &ConsumerFilter, interest: &mut Interest| {
             let keeps = interest.keeps(filter, now);
             if keeps < Some(interest.keeps) {
-                review.changed.insert(queue, true);
+                review
+                    .changed
+                    .entry(queue)
+                    .or_default()
+                    .push(filter.clone());
             } else if !interest.is_reviewed {
-                review.changed.entry(queue).or_insert(false);
+                review.changed.entry(queue).or_default();
             }
             let Some(keeps) = keeps else {
                 return over.push((queue, filter.clone()));
@@ -348,19 +352,15 @@ impl Demand {
 
     /// The strongest claim of a consumer on a message.
     pub(super) fn claim(&self, queue: ObjectId, message: &QueuedFields<'_>) -> Option<Claim> {
-        ConsumerFilter::matching(self.interests.get(&queue)?, message)
+        self.interests
+            .get(&queue)?
+            .matching(message)
             .map(|(filter, interest)| Claim::of(filter, interest.keeps))
             .max()
     }
 
-    /// The consumers that keep messages here, other than by id.
-    pub(super) fn keeping(
-        &self,
-        queue: ObjectId,
-    ) -> impl Iterator<Item = (ConsumerFilter, Readiness)> {
-        let all = self.interests.get(&queue).into_iter().flatten();
-        all.filter(|(filter, _)| !filter.has_ids())
-            .map(|(filter, interest)| (filter.clone(), interest.keeps))
+    pub(super) fn unindexed(&self, queue: ObjectId) -> usize {
+        self.interests.get(&queue).map_or(0, Filters::unindexed)
     }
 
     /// The readiness of the consumers that take every message.

@@ -8,11 +8,13 @@
 //!   A new one may also move once to a slow consumer whose turn it is.
 //! - A suspended member announces no claim and keeps nothing that can move.
 //! - A queue whose own consumers take every message in time has no scan.
+//! - A recalled message returns to its place. From the first one until the last, its member is sent nothing.
 //! - Nothing here survives a restart.
 
 mod announcement;
 mod claims;
 mod demand;
+mod filters;
 mod pauses;
 mod peers;
 mod prefetch;
@@ -30,8 +32,12 @@ use ferrymq_objects::{DefinitionType, LocalQueue, Usage};
 use ferrymq_types::{ClusterName, CorrelationId, ObjectId, QueueName, Sequence, Timestamp};
 
 use crate::api::{ConnectionId, ConsumerFilter, MoveCounts, REMOVED_QUEUE, Readiness, RequestId};
+use crate::bodies::Bodies;
 use crate::catalog::Catalog;
-use crate::limits::{MOVE_REST, MOVE_WINDOW, PRESENCE_DELAY, PRESENCE_INTERVAL, SHARE_PATIENCE};
+use crate::limits::{
+    MOVE_REST, MOVE_WINDOW, PRESENCE_DELAY, PRESENCE_INTERVAL, SELECTION_ROWS_MAX,
+    SELECTIONS_STEP_MAX, SHARE_PATIENCE,
+};
 use crate::queues::{QueueState, Queues, Woken};
 use crate::requests::PendingGet;
 use crate::work::{BTreeMap, BTreeSet, Bookmark, Page};
@@ -67,12 +73,15 @@ pub(crate) struct Redistribution {
     /// Until when a queue passes nothing on.
     rests: BTreeMap<ObjectId, Timestamp>,
     review_at: Option<Timestamp>,
+    has_reviewed: bool,
     /// With the time of its next page.
     unfinished_review: Option<(Timestamp, Box<Review>)>,
     /// The newest queue that has had a message.
     newest_queue: ObjectId,
-    /// A dynamic queue may have been created that other members offer already.
-    has_new_queue: bool,
+    /// The next dynamic queue for a review to look at, because other members may offer it already.
+    new_queues: Bookmark<ObjectId>,
+    /// When the last page of the other members' offers was taken over.
+    compared_at: Option<Timestamp>,
     counts: BTreeMap<ObjectId, MoveCounts>,
 }
 
@@ -146,6 +155,9 @@ impl Redistribution {
             Some(Timestamp::ZERO)
         } else {
             self.review_due()
+                .into_iter()
+                .chain(self.comparison_due())
+                .min()
         }
     }
 
@@ -156,7 +168,10 @@ impl Redistribution {
 
     /// Whether there is anything to do at the end of this step.
     pub(crate) fn is_due(&self, now: Timestamp) -> bool {
-        self.scans.has_ready() || self.sharing.has_ready() || self.is_review_due(now)
+        self.scans.has_ready()
+            || self.sharing.has_ready()
+            || self.is_review_due(now)
+            || self.is_comparison_due(now)
     }
 
     pub(crate) fn is_review_due(&self, now: Timestamp) -> bool {
@@ -218,13 +233,13 @@ impl Redistribution {
     }
 
     /// A message has become available.
-    pub(crate) fn note_available(&mut self, woken: Woken, now: Timestamp) {
+    pub(crate) fn note_available(&mut self, bodies: &Bodies, woken: Woken, now: Timestamp) {
         self.scans.note_available(woken.queue, woken.key);
         if woken.queue > self.newest_queue {
-            (self.newest_queue, self.has_new_queue) = (woken.queue, true);
+            self.newest_queue = woken.queue;
             self.review_soon(now);
         }
-        if self.sharing.note_available(woken, now) {
+        if self.sharing.note_available(bodies, woken, now) {
             self.review_within(now, SHARE_PATIENCE);
         } else if self.is_suspended {
             self.review_within(now, PRESENCE_INTERVAL);
@@ -264,6 +279,17 @@ impl Redistribution {
         self.demand.claim(queue, &wish.message)
     }
 
+    /// Messages that a scan judges in one turn: fewer beside many selectors that no index can rule out.
+    pub(crate) fn scan_page(&self, queue: &QueueState) -> usize {
+        let selectors = self
+            .demand
+            .unindexed(queue.id())
+            .saturating_add(self.peers.unindexed(queue.name()));
+        SELECTIONS_STEP_MAX
+            .div_ceil(selectors.max(1))
+            .min(SELECTION_ROWS_MAX)
+    }
+
     /// The member to which a message moves, if one has a stronger claim than `here`.
     pub(crate) fn choose(
         &mut self,
@@ -293,9 +319,14 @@ impl Redistribution {
         self.review_within(now, PRESENCE_INTERVAL);
     }
 
-    /// A message is back on `queue`.
-    pub(crate) fn note_recalled(&mut self, queue: ObjectId, sequence: Sequence) {
-        self.note_new_place(queue, sequence);
+    /// Whether the channel of a transmission queue must wait for a recall.
+    pub(crate) fn holds_channel(&self, queue: ObjectId) -> bool {
+        self.scans.holds_channel(queue)
+    }
+
+    /// A message is back on `queue`. Its return has used up the sequence number `newest`.
+    pub(crate) fn note_recalled(&mut self, queue: ObjectId, newest: Sequence) {
+        self.pauses.note_return(queue, newest);
         let counts = self.counts.entry(queue).or_default();
         counts.recalled = counts.recalled.saturating_add(1);
     }

@@ -14,8 +14,15 @@ use crate::work::BTreeMap;
 pub(super) struct Pauses {
     /// The queues of each operation, and since when they are paused.
     operations: BTreeMap<u64, (Vec<ObjectId>, Timestamp)>,
-    /// The last message of each queue that came from another member, or back from the way to one.
-    arrivals: BTreeMap<ObjectId, Sequence>,
+    arrivals: BTreeMap<ObjectId, Arrivals>,
+}
+
+#[derive(Debug, Default)]
+struct Arrivals {
+    /// The last message that came from another member.
+    last: Sequence,
+    /// The newest sequence number when a message last came back from the way to one.
+    returned: Sequence,
 }
 
 impl Pauses {
@@ -28,6 +35,10 @@ impl Pauses {
         self.arrivals.keys().copied()
     }
 
+    pub(super) fn note_return(&mut self, queue: ObjectId, newest: Sequence) {
+        self.arrivals.entry(queue).or_default().returned = newest;
+    }
+
     pub(super) fn forget(&mut self, queue: ObjectId) {
         self.arrivals.remove(&queue);
     }
@@ -36,7 +47,7 @@ impl Pauses {
 impl Redistribution {
     /// A move has put a message at the end of a queue.
     pub(crate) fn note_new_place(&mut self, queue: ObjectId, sequence: Sequence) {
-        self.pauses.arrivals.insert(queue, sequence);
+        self.pauses.arrivals.entry(queue).or_default().last = sequence;
     }
 
     /// Replaces the queues that an operation has paused.
@@ -52,11 +63,12 @@ impl Redistribution {
             .any(|(queues, _)| queues.contains(&queue))
     }
 
-    /// Whether a message that moved here may be behind this position.
+    /// Whether a message that moved here may be behind this position, or may have returned since.
     pub(crate) fn has_arrivals(&self, queue: &QueueState, after: Sequence) -> bool {
         let next = queue.entries(Excluded(after)).next();
-        let last = self.pauses.arrivals.get(&queue.id());
-        next.zip(last)
-            .is_some_and(|((next, _), last)| next <= *last)
+        self.pauses.arrivals.get(&queue.id()).is_some_and(|it| {
+            next.is_some_and(|(next, _)| next <= it.last)
+                || (it.returned > after && queue.depth() > 0)
+        })
     }
 }

@@ -1,5 +1,7 @@
 //! The other members: what they offer, whether their channels work, and which of them gets a message.
 
+mod offers;
+
 use std::cmp::Reverse;
 use std::sync::Arc;
 
@@ -7,24 +9,32 @@ use ferrymq_selector::QueuedFields;
 use ferrymq_types::{ChannelName, CorrelationId, ObjectId, QueueManagerName, QueueName, Timestamp};
 
 use super::Claim;
+use super::filters::Filters;
+use super::scan::Scans;
 use super::sharing::is_within;
-use crate::api::{ChannelHealth, ConsumerFilter, Offer, Presence, Readiness};
+use crate::api::{ChannelHealth, ConsumerFilter, Presence, Readiness};
 use crate::catalog::Catalog;
 use crate::entry::hash_id;
 use crate::limits::{
     MOVE_REST, MOVE_STALL, MOVE_WINDOW, POLLING_PERIOD, SHARE_INTERVAL, SHARE_MAX,
 };
-use crate::queues::{QueueState, Queues};
+use crate::queues::Queues;
 use crate::routes::Routes;
-use crate::work::{BTreeMap, BTreeSet};
+use crate::work::{BTreeMap, BTreeSet, VecDeque};
+use offers::Comparison;
+
+pub(super) use offers::Changed;
 
 #[derive(Debug, Default)]
 pub(super) struct Peers {
     members: BTreeMap<QueueManagerName, Member>,
     /// The latest presence of each queue manager. It may arrive before the definitions that make it a member.
     presences: BTreeMap<QueueManagerName, Arc<Presence>>,
-    /// The offers in `presences`, by queue.
+    /// The offers in `presences`, by queue, as far as `comparisons` have come.
     offers: BTreeMap<QueueName, BTreeMap<QueueManagerName, Credit>>,
+    /// Only the first has begun.
+    comparisons: VecDeque<Comparison>,
+    last_revision: u64,
     /// Counts choices, so that equal members take turns.
     turn: u64,
 }
@@ -41,13 +51,20 @@ struct Member {
     /// Since when it has been busy without a confirmation.
     waits_since: Option<Timestamp>,
     is_reachable: bool,
+    /// Changes with whatever decides which messages it can be sent.
+    revision: u64,
     last_turn: u64,
 }
 
 /// An offer, and how much of its room this member has used.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Credit {
-    offer: Offer,
+    /// That of its member when the queue's scan was last aimed. Using an older one would let messages overtake others.
+    revision: u64,
+    room: u32,
+    grant: u64,
+    idle: BTreeMap<ConsumerFilter, (Readiness, u32)>,
+    consumers: Filters<Readiness>,
     used: u32,
     used_at: Timestamp,
     /// Messages of the current share of its idle consumers, and when the last one left.
@@ -55,6 +72,15 @@ struct Credit {
 }
 
 impl Credit {
+    /// The consumers that have a claim on a message.
+    fn wanting<'a>(
+        &'a self,
+        wish: &'a Wish<'a>,
+    ) -> impl Iterator<Item = (&'a ConsumerFilter, &'a Readiness)> {
+        let matching = self.consumers.matching(&wish.message);
+        matching.filter(move |(filter, _)| !(wish.is_addressed && filter.is_any()))
+    }
+
     /// Messages that the member's idleness may not reflect yet.
     fn shared(&self, readiness: Readiness, in_flight: u64, each: u32, now: Timestamp) -> u32 {
         let is_prompt = readiness == Readiness::Waiting && in_flight == 0;
@@ -101,14 +127,6 @@ pub(crate) enum Choice {
     Move(Target),
 }
 
-/// A queue whose offers changed.
-#[derive(Debug)]
-pub(super) struct Changed {
-    pub(super) queue: QueueName,
-    /// Messages that had to stay may be able to move now.
-    pub(super) has_grown: bool,
-}
-
 /// Ranks the members for a group in the same way everywhere, so that parts of a group that have been separated meet again.
 fn affinity(group: CorrelationId, member: &QueueManagerName) -> u64 {
     let bytes = member.as_str().bytes();
@@ -120,91 +138,42 @@ fn affinity(group: CorrelationId, member: &QueueManagerName) -> u64 {
 }
 
 impl Peers {
-    /// Follows the definitions.
-    pub(super) fn adopt(&mut self, catalog: &Catalog) {
+    /// Follows the definitions. With `renews`, all offers are judged again.
+    pub(super) fn adopt(&mut self, catalog: &Catalog, renews: bool) {
         let mut before = std::mem::take(&mut self.members);
         for peer in catalog.qmgr().uniform_peers() {
             let name = &peer.queue_manager;
-            let Ok(transmission_queue) = catalog.local(&peer.channel.transmission_queue) else {
+            let way = catalog.local(&peer.channel.transmission_queue).ok();
+            let Some(transmission_queue) = way.filter(|_| !self.members.contains_key(name)) else {
                 continue;
             };
             let known = before.remove(name);
-            let known = known.filter(|known| known.transmission_queue == transmission_queue);
-            self.members.entry(name.clone()).or_insert(Member {
+            let known = known
+                .as_ref()
+                .filter(|known| known.transmission_queue == transmission_queue);
+            let (length_max, is_suspended) =
+                (peer.channel.base.max_message_length, peer.is_suspended);
+            let member = Member {
                 channel: peer.channel_name().clone(),
                 transmission_queue,
-                length_max: peer.channel.base.max_message_length,
-                is_suspended: peer.is_suspended,
+                length_max,
+                is_suspended,
                 // A restart may have left messages for it.
-                is_busy: known.as_ref().is_none_or(|known| known.is_busy),
-                waits_since: known.as_ref().and_then(|known| known.waits_since),
-                is_reachable: known.as_ref().is_some_and(|known| known.is_reachable),
+                is_busy: known.is_none_or(|known| known.is_busy),
+                waits_since: known.and_then(|known| known.waits_since),
+                is_reachable: known.is_some_and(|known| known.is_reachable),
+                revision: known.map_or(0, |known| known.revision),
                 last_turn: known.map_or(0, |known| known.last_turn),
-            });
-        }
-    }
-
-    /// Records the presence of a member; `None` if it is down.
-    pub(super) fn set_presence(
-        &mut self,
-        queues: &Queues,
-        name: &QueueManagerName,
-        presence: Option<Arc<Presence>>,
-    ) -> Vec<Changed> {
-        let before = match &presence {
-            Some(presence) => self.presences.insert(name.clone(), Arc::clone(presence)),
-            None => self.presences.remove(name),
-        };
-        let mut changed = Vec::new();
-        for queue in before.iter().flat_map(|before| before.offers.keys()) {
-            if presence
-                .as_ref()
-                .is_none_or(|p| !p.offers.contains_key(queue))
-                && let Some(offers) = self.offers.get_mut(queue)
-            {
-                offers.remove(name);
-                if offers.is_empty() {
-                    self.offers.remove(queue);
-                }
-                changed.push(Changed {
-                    queue: queue.clone(),
-                    has_grown: false,
-                });
-            }
-        }
-        let member = self.members.get(name);
-        let in_flight = member.and_then(|member| queues.get(member.transmission_queue));
-        let in_flight =
-            u32::try_from(in_flight.map_or(0, QueueState::in_flight)).unwrap_or(u32::MAX);
-        for (queue, offer) in presence.iter().flat_map(|presence| &presence.offers) {
-            let offers = self.offers.entry(queue.clone()).or_default();
-            let known = offers.get(name);
-            if known.is_some_and(|known| known.offer == *offer) {
-                continue;
-            }
-            let has_grown = known.is_none_or(|known| {
-                let mut consumers = offer.consumers.iter();
-                consumers.any(|(filter, readiness)| {
-                    !filter.has_ids() && known.offer.consumers.get(filter) < Some(readiness)
-                })
-            });
-            let credit = Credit {
-                offer: offer.clone(),
-                used: match known {
-                    Some(known) if known.offer.grant == offer.grant => known.used,
-                    // The member did not count what is still on its way.
-                    Some(known) => known.used.min(in_flight),
-                    None => 0,
-                },
-                used_at: known.map_or(Timestamp::ZERO, |known| known.used_at),
-                shared: known
-                    .and_then(|known| known.shared.filter(|_| known.offer.idle == offer.idle)),
             };
-            offers.insert(name.clone(), credit);
-            let queue = queue.clone();
-            changed.push(Changed { queue, has_grown });
+            self.members.insert(name.clone(), member);
+            if renews
+                || known
+                    .is_none_or(|it| (it.length_max, it.is_suspended) != (length_max, is_suspended))
+            {
+                self.renew(name);
+            }
         }
-        changed
+        before.keys().for_each(|name| self.renew(name));
     }
 
     /// The queues that some member offers.
@@ -225,7 +194,8 @@ impl Peers {
         let offers = self.offers.get(queue).into_iter().flatten();
         offers.filter_map(|(name, credit)| {
             let member = self.members.get(name)?;
-            (member.is_reachable && !member.is_suspended).then_some((name, member, credit))
+            (member.is_reachable && !member.is_suspended && credit.revision == member.revision)
+                .then_some((name, member, credit))
         })
     }
 
@@ -238,7 +208,13 @@ impl Peers {
         queue: &QueueName,
     ) -> impl Iterator<Item = (&ConsumerFilter, &Readiness)> {
         self.usable(queue)
-            .flat_map(|(_, _, credit)| &credit.offer.consumers)
+            .flat_map(|(_, _, credit)| credit.consumers.iter())
+    }
+
+    pub(super) fn unindexed(&self, queue: &QueueName) -> usize {
+        self.usable(queue)
+            .map(|(_, _, credit)| credit.consumers.unindexed())
+            .sum()
     }
 
     /// Chooses among the members with the strongest claim, if that is stronger than `here`. With `must_leave` any member will do.
@@ -252,15 +228,15 @@ impl Peers {
     ) -> Choice {
         let descriptor = wish.message.descriptor();
         let candidates = self.usable(queue).filter_map(|(name, member, credit)| {
-            let claim = ConsumerFilter::matching(&credit.offer.consumers, &wish.message)
-                .filter(|(filter, _)| !(wish.is_addressed && filter.is_any()))
+            let claim = credit
+                .wanting(wish)
                 .map(|(filter, readiness)| Claim::of(filter, *readiness))
                 .max();
             if (claim <= here && !must_leave) || wish.length > member.length_max {
                 return None;
             }
             let depth = queues.get(member.transmission_queue)?.in_flight();
-            let has_room = depth < MOVE_WINDOW && credit.used < credit.offer.room;
+            let has_room = depth < MOVE_WINDOW && credit.used < credit.room;
             let affinity = (descriptor.is_in_group()).then(|| affinity(descriptor.group_id, name));
             let rank = (claim, affinity, has_room, Reverse(member.last_turn));
             Some((rank, name))
@@ -289,30 +265,27 @@ impl Peers {
     /// The filters of the idle consumers of a queue.
     pub(super) fn idle(&self, queue: &QueueName) -> impl Iterator<Item = &ConsumerFilter> {
         self.usable(queue)
-            .flat_map(|(_, _, credit)| credit.offer.idle.keys())
+            .flat_map(|(_, _, credit)| credit.idle.keys())
     }
 
-    /// The members with room and a waiting consumer that `wants` a message, with the number of those consumers if they are idle.
+    /// The members with room and a waiting consumer for a message, with the number of those consumers if they are idle.
     pub(super) fn waiting(
         &self,
         queues: &Queues,
         queue: &QueueName,
-        wants: impl Fn(&ConsumerFilter) -> bool,
+        wish: &Wish<'_>,
     ) -> BTreeMap<QueueManagerName, Option<u32>> {
-        let waits = |filter: &ConsumerFilter, readiness: Readiness| {
-            readiness == Readiness::Waiting && !filter.has_ids() && wants(filter)
-        };
         let members = self.usable(queue).filter_map(|(name, member, credit)| {
             let depth = queues.get(member.transmission_queue)?.in_flight();
-            let has_room = depth < MOVE_WINDOW && credit.used < credit.offer.room;
-            let mut consumers = credit.offer.consumers.iter();
-            let idle = credit
-                .offer
-                .idle
-                .iter()
-                .filter(|(filter, idle)| waits(filter, idle.0));
-            (has_room && consumers.any(|(filter, readiness)| waits(filter, *readiness)))
-                .then(|| (name.clone(), idle.map(|(_, idle)| idle.1).max()))
+            let has_room = depth < MOVE_WINDOW && credit.used < credit.room;
+            let waiting = credit.wanting(wish).filter(|(filter, readiness)| {
+                **readiness == Readiness::Waiting && !filter.has_ids()
+            });
+            let idle = waiting.map(|(filter, _)| {
+                let (how, consumers) = *credit.idle.get(filter)?;
+                (how == Readiness::Waiting).then_some(consumers)
+            });
+            has_room.then_some((name.clone(), idle.max()?))
         });
         members.collect()
     }
@@ -322,17 +295,16 @@ impl Peers {
         &mut self,
         queues: &Queues,
         queue: &QueueName,
-        wants: impl Fn(&ConsumerFilter) -> bool,
+        filter: &ConsumerFilter,
         (least, each): (Readiness, u32),
         now: Timestamp,
     ) -> Option<Target> {
         let candidates =
             self.usable(queue).filter_map(|(name, member, credit)| {
-                let idle = credit.offer.idle.iter().filter(|(filter, _)| wants(filter));
-                let (readiness, consumers) = idle.map(|(_, idle)| *idle).max()?;
+                let (readiness, consumers) = *credit.idle.get(filter)?;
                 let depth = queues.get(member.transmission_queue)?.in_flight();
                 let shared = credit.shared(readiness, depth, each, now);
-                let has_room = depth < MOVE_WINDOW && credit.used < credit.offer.room;
+                let has_room = depth < MOVE_WINDOW && credit.used < credit.room;
                 (has_room && readiness >= least && shared < consumers.saturating_mul(each))
                     .then_some((Reverse(readiness), member.last_turn, name, shared))
             });
@@ -392,13 +364,14 @@ impl Peers {
         found.map(|member| member.waits_since = None).is_some()
     }
 
-    /// Finds out which members can be reached. Returns the queues that are offered by those for which that changed.
+    /// Finds out which members can be reached.
     pub(super) fn review(
         &mut self,
         queues: &Queues,
         routes: &Routes,
+        scans: &Scans,
         now: Timestamp,
-    ) -> Vec<Changed> {
+    ) {
         let mut changed = Vec::new();
         for (name, member) in &mut self.members {
             let queue = queues.get(member.transmission_queue);
@@ -406,16 +379,13 @@ impl Peers {
             let since = member.waits_since.map_or(now, |since| since.min(now));
             member.waits_since = member.is_busy.then_some(since);
             let is_reachable = routes.health(&member.channel) == ChannelHealth::Ready
+                && !scans.holds_channel(member.transmission_queue)
                 && !(member.is_busy && now.since(since) >= MOVE_STALL);
             if std::mem::replace(&mut member.is_reachable, is_reachable) != is_reachable {
-                let offers = self.presences.get(name).into_iter().flat_map(|p| &p.offers);
-                changed.extend(offers.map(|(queue, _)| Changed {
-                    queue: queue.clone(),
-                    has_grown: is_reachable,
-                }));
+                changed.push(name.clone());
             }
         }
-        changed
+        changed.iter().for_each(|name| self.renew(name));
     }
 
     /// Gives back room that was used up for messages which never arrived, because they expired or were recalled.

@@ -5,8 +5,7 @@
 use ferrymq_types::{ObjectId, QueueManagerName, Sequence, Timestamp};
 
 use super::sharing::is_within;
-use super::{Redistribution, Target};
-use crate::api::ConsumerFilter;
+use super::{Redistribution, Target, Wish};
 use crate::limits::{PRESENCE_INTERVAL, SLOW_WORK};
 use crate::queues::{QueueState, Queues};
 use crate::requests::PendingGet;
@@ -141,15 +140,15 @@ impl Redistribution {
             })
     }
 
-    /// The member whose turn it is, of those with a consumer that `wants` a new message; `None` if that is this one.
+    /// The member whose turn it is, of those with a consumer for a new message; `None` if that is this one.
     pub(crate) fn choose_in_turn(
         &mut self,
         queues: &Queues,
         queue: &QueueState,
-        wants: impl Fn(&ConsumerFilter) -> bool,
+        wish: &Wish<'_>,
     ) -> Option<Target> {
         let turns = &mut self.sharing.prefetch(queue.id())?.turns;
-        let waiting = self.peers.waiting(queues, queue.name(), wants);
+        let waiting = self.peers.waiting(queues, queue.name(), wish);
         for (member, idle) in &waiting {
             if let Some(consumers) = idle.map(i64::from) {
                 let deficit = queue.taken().cast_signed().saturating_mul(consumers);

@@ -9,8 +9,8 @@ use ferrymq_types::{ObjectId, QueueManagerName, Sequence, Timestamp};
 use super::announcement::Draft;
 use super::demand::{Demand, DemandReview};
 use super::peers::{Changed, Peers};
-use super::scan::Purpose;
-use super::sharing::{Sharing, SharingReview};
+use super::scan::{Purpose, ScanReview};
+use super::sharing::{Sharing, SharingReview, is_within};
 use super::{Redistribution, serves_waiting};
 use crate::api::{Presence, Step};
 use crate::catalog::Catalog;
@@ -22,7 +22,7 @@ use crate::routes::Routes;
 use crate::transactions::Transactions;
 use crate::work::{BTreeSet, Page};
 
-/// The pause between the pages of a review. Without it, every request would pay for one.
+/// The pause between the pages of a review, or of offers. Without it, every request would pay for one.
 const PAGE_PAUSE: Duration = Duration::from_millis(1);
 
 /// A review that is under way. Whatever changes behind it asks for the next one.
@@ -30,8 +30,10 @@ const PAGE_PAUSE: Duration = Duration::from_millis(1);
 pub(super) struct Review {
     demand: DemandReview,
     knows_demand: bool,
+    scans: ScanReview,
     sharing: SharingReview,
     draft: Draft,
+    is_announced: bool,
 }
 
 /// Why the messages of a queue may have to be judged again.
@@ -57,6 +59,7 @@ impl Redistribution {
     ) {
         let attributes = &catalog.qmgr().attributes;
         let cluster = attributes.uniform_cluster();
+        let was_suspended = self.is_suspended;
         self.is_suspended = (cluster.as_ref()).is_some_and(|c| attributes.suspended.contains(c));
         if cluster != self.cluster {
             self.cluster = cluster;
@@ -70,7 +73,9 @@ impl Redistribution {
                 }
             }
         }
-        self.peers.adopt(catalog);
+        self.peers
+            .adopt(catalog, self.is_suspended != was_suspended);
+        self.follow_offers(catalog, queues, now);
         let mut all = changed.cloned().unwrap_or_else(|| {
             let offered = self
                 .peers
@@ -122,8 +127,8 @@ impl Redistribution {
         } else if self.peers.draining().next().is_some() {
             self.review_within(now, PRESENCE_INTERVAL);
         }
-        let changed = self.peers.set_presence(queues, member, presence);
-        self.follow_offers(catalog, queues, changed);
+        self.peers.set_presence(member, presence);
+        self.follow_offers(catalog, queues, now);
     }
 
     /// Forgets consumers that have gone, announces the others, and finds the members that cannot be reached.
@@ -155,33 +160,42 @@ impl Redistribution {
                 now,
             )
             && self.review_interests(catalog, queues, page, &mut review, now)
+            && self.review_new_queues(catalog, queues, page)
         {
             review.knows_demand = true;
-            self.review_peers(catalog, queues, routes, now);
+            review.scans = self.review_peers(catalog, queues, routes, now);
             let drained = self.peers.draining();
             review
                 .draft
                 .complete(drained.filter_map(|name| catalog.local(name).ok()));
         }
-        let (others, progress) = (
-            (requests, transactions),
-            (&mut *page, &mut review.sharing, &review.draft),
-        );
-        let is_complete = review.knows_demand
-            && self.review_sharing(catalog, queues, others, progress, newest, now)
-            && self.grant_offers(catalog, queues, (page, &mut review.draft), now);
-        if !is_complete {
-            self.unfinished_review = Some((now.saturating_add(PAGE_PAUSE), review));
-            return;
-        }
-        if self.announce(catalog, queues, review.draft, step)
-            || review.sharing.is_unsettled()
-            || review.demand.is_unsettled()
-            || self.peers.is_busy()
-            || self.scans.need_review()
-            || !self.rests.is_empty()
+        let others = (requests, transactions);
+        if review.knows_demand
+            && !review.is_announced
+            && self.review_scans(queues, page, &mut review.scans, now)
+            && self.review_sharing(
+                catalog,
+                queues,
+                others,
+                (&mut *page, &mut review.sharing, &review.draft),
+                newest,
+                now,
+            )
+            && self.grant_offers(catalog, queues, (&mut *page, &mut review.draft), now)
         {
-            self.review_within(now, PRESENCE_INTERVAL);
+            review.is_announced = true;
+            if self.announce(catalog, queues, &mut review.draft, step)
+                || review.sharing.is_unsettled()
+                || review.demand.is_unsettled()
+                || self.peers.is_busy()
+                || self.scans.need_review()
+                || !self.rests.is_empty()
+            {
+                self.review_within(now, PRESENCE_INTERVAL);
+            }
+        }
+        if !(review.is_announced && self.announcement.clean_up(page, &mut review.draft)) {
+            self.unfinished_review = Some((now.saturating_add(PAGE_PAUSE), review));
         }
     }
 
@@ -208,18 +222,53 @@ impl Redistribution {
                 review.draft.add(catalog, queue, filter, readiness);
             }
         });
-        for (queue, is_weaker) in review.demand.take_changed() {
+        for (queue, weaker) in review.demand.take_changed() {
             if !self.demand.reads(queue) {
                 self.sharing.forget(queue);
             }
-            let cause = if is_weaker {
-                Cause::WeakerClaim
-            } else {
+            let cause = if weaker.is_empty() {
                 Cause::Nothing
+            } else {
+                Cause::WeakerClaim
             };
             self.aim(catalog, queues, queue, cause);
+            self.scans.update(queue, |scan| scan.note_changes(&weaker));
         }
         is_complete
+    }
+
+    fn review_new_queues(&mut self, catalog: &Catalog, queues: &Queues, page: &mut Page) -> bool {
+        let mut offered = Vec::new();
+        let is_complete = page.visit(
+            &mut self.new_queues,
+            |rest| catalog.dynamic_in(rest),
+            |id, _| {
+                if queues
+                    .get(*id)
+                    .is_some_and(|q| self.peers.is_offered(q.name()))
+                {
+                    offered.push(*id);
+                }
+            },
+        );
+        for queue in offered {
+            self.aim(catalog, queues, queue, Cause::Nothing);
+        }
+        is_complete
+    }
+
+    fn review_scans(
+        &mut self,
+        queues: &Queues,
+        page: &mut Page,
+        review: &mut ScanReview,
+        now: Timestamp,
+    ) -> bool {
+        self.scans.review(page, review, |id| {
+            if let Some(queue) = queues.get(id) {
+                self.peers.refund(queue.name(), now);
+            }
+        })
     }
 
     fn review_peers(
@@ -228,37 +277,39 @@ impl Redistribution {
         queues: &Queues,
         routes: &Routes,
         now: Timestamp,
-    ) {
-        if std::mem::take(&mut self.has_new_queue) {
-            let offered = self
-                .peers
-                .offered()
-                .filter_map(|name| catalog.local(name).ok());
-            for queue in Vec::from_iter(offered.filter(|id| catalog.is_dynamic(*id))) {
-                self.aim(catalog, queues, queue, Cause::Nothing);
+    ) -> ScanReview {
+        // A restart may have interrupted a recall. No member counts as reachable yet.
+        if !std::mem::replace(&mut self.has_reviewed, true) && catalog.acts_as_one() {
+            for queue in self.peers.blocked().iter().filter_map(|id| queues.get(*id)) {
+                self.scans.recall(queue, true);
             }
         }
-        let changed = self.peers.review(queues, routes, now);
-        self.follow_offers(catalog, queues, changed);
+        self.peers.review(queues, routes, &self.scans, now);
+        self.follow_offers(catalog, queues, now);
 
         let mut blocked = self.peers.blocked();
         blocked.extend(&self.orphans);
-        for queue in self.scans.review(&blocked, now) {
-            if let Some(queue) = queues.get(queue) {
-                self.peers.refund(queue.name(), now);
+        for queue in &blocked {
+            if let Some(queue) = queues.get(*queue).filter(|q| q.available_len() > 0) {
+                self.scans.recall(queue, false);
             }
         }
-        for queue in blocked {
-            if queues.get(queue).is_some_and(|q| q.available_len() > 0) {
-                let mut scan = self.scans.take(queue);
-                scan.aim(Purpose::Recall, false);
-                self.scans.put_back(queue, scan);
-            }
-        }
+        self.scans.begin_review(&blocked, now)
     }
 
-    fn follow_offers(&mut self, catalog: &Catalog, queues: &Queues, changed: Vec<Changed>) {
-        for Changed { queue, has_grown } in changed {
+    pub(super) fn comparison_due(&self) -> Option<Timestamp> {
+        let last = self.compared_at.filter(|_| self.peers.is_comparing())?;
+        Some(last.saturating_add(PAGE_PAUSE))
+    }
+
+    pub(crate) fn is_comparison_due(&self, now: Timestamp) -> bool {
+        self.peers.is_comparing() && !is_within(self.compared_at, PAGE_PAUSE, now)
+    }
+
+    /// Takes over one page of the other members' offers.
+    pub(crate) fn follow_offers(&mut self, catalog: &Catalog, queues: &Queues, now: Timestamp) {
+        self.compared_at = Some(now);
+        for Changed { queue, has_grown } in self.peers.compare(queues) {
             let cause = if has_grown {
                 Cause::Anything
             } else {
@@ -273,6 +324,9 @@ impl Redistribution {
     /// Gives a queue the scan that it needs, or none.
     fn aim(&mut self, catalog: &Catalog, queues: &Queues, id: ObjectId, cause: Cause) {
         let mut scan = self.scans.take(id);
+        if scan.is_recall() {
+            return self.scans.put_back(id, scan);
+        }
         if catalog.heir_of(id).is_some() {
             scan.aim(Purpose::Merge, false);
             return self.scans.put_back(id, scan);
@@ -310,7 +364,7 @@ impl Redistribution {
         let again = cause == Cause::Anything || (cause == Cause::WeakerClaim && scan.has_kept());
         scan.aim(purpose, again);
         if purpose == Purpose::Search {
-            scan.note_consumers(self.demand.keeping(id).collect(), searches);
+            scan.note_consumers(searches);
         }
         let found = lookups.iter().flat_map(|wanted| {
             let next = |after| queue.find(wanted, after, &BTreeSet::new());

@@ -7,11 +7,11 @@ use ferrymq_types::{MessageRow, ObjectId, Sequence, Timestamp};
 
 use super::claims::{Claims, Consumers};
 use super::transit;
-use crate::api::MatchIds;
+use crate::api::{ConsumerFilter, MatchIds};
 use crate::entry::Key;
 use crate::limits::{INCOMPLETE_GROUP_WAIT, SELECTION_BEHIND_MAX};
 use crate::queues::{QueueState, Wanted};
-use crate::work::{BTreeMap, BTreeSet};
+use crate::work::{BTreeMap, BTreeSet, Bookmark, Page};
 
 #[derive(Debug, Default)]
 pub(super) struct Scans {
@@ -19,10 +19,21 @@ pub(super) struct Scans {
     /// The scans that can go on, and the one whose turn it was last.
     ready: BTreeSet<ObjectId>,
     last: ObjectId,
+    /// The scans that are paused or have a young group, and the next one to resume.
+    unsettled: BTreeSet<ObjectId>,
+    resumed: Bookmark<ObjectId>,
+    recalls: BTreeSet<ObjectId>,
     /// Messages up to this one have been here for [`INCOMPLETE_GROUP_WAIT`].
     aged: Sequence,
     /// The next value of `aged`, and since when its messages have been here.
     aging: Option<(Sequence, Timestamp)>,
+}
+
+/// The progress of [`Scans::review`].
+#[derive(Debug, Default)]
+pub(super) struct ScanReview {
+    next: Bookmark<ObjectId>,
+    have_groups_aged: bool,
 }
 
 /// What a scan looks for.
@@ -57,9 +68,11 @@ pub(crate) struct Scan {
     has_kept: bool,
     /// Rows that were read; `None` for a damaged one.
     rows: BTreeMap<Sequence, Option<Box<MessageRow>>>,
-    reading: BTreeSet<Sequence>,
+    /// Reads under way, and whether the message has become available again meanwhile.
+    reading: BTreeMap<Sequence, bool>,
     is_paused: bool,
     has_young_group: bool,
+    holds_channel: bool,
 }
 
 /// The last message that a pass has judged.
@@ -96,12 +109,21 @@ impl Scan {
         !self.is_paused && self.reading.is_empty() && !self.is_done()
     }
 
-    fn is_done(&self) -> bool {
+    pub(crate) fn is_done(&self) -> bool {
         self.pass.is_none() && self.marked.is_empty()
     }
 
     pub(super) const fn needs_review(&self) -> bool {
         self.is_paused || self.has_young_group
+    }
+
+    pub(crate) const fn holds_channel(&self) -> bool {
+        self.holds_channel
+    }
+
+    /// The channel sends nothing until this recall is done: the rest would overtake the messages that are back.
+    pub(crate) const fn hold_channel(&mut self) {
+        self.holds_channel = true;
     }
 
     pub(super) const fn has_kept(&self) -> bool {
@@ -129,12 +151,15 @@ impl Scan {
         }
     }
 
-    /// Follows [`Self::aim`] with the consumers that a search depends on.
-    pub(super) fn note_consumers(&mut self, here: Consumers, elsewhere: Consumers) {
-        let fits = self.claims.update(here, elsewhere);
-        if !self.repeats {
-            self.claims.begin_pass();
-        } else if !fits {
+    /// Follows [`Self::aim`] with the other members' consumers that a search depends on.
+    pub(super) fn note_consumers(&mut self, elsewhere: Consumers) {
+        let come = self.claims.follow(elsewhere);
+        self.note_changes(&come);
+    }
+
+    /// Follows [`Self::aim`] with filters whose messages may have had to stay so far.
+    pub(super) fn note_changes(&mut self, filters: &[ConsumerFilter]) {
+        if self.purpose == Purpose::Search && self.repeats && !self.claims.note_changes(filters) {
             self.start_over();
         }
     }
@@ -178,6 +203,11 @@ impl Scan {
     }
 
     pub(super) fn note_available(&mut self, key: Key) {
+        // Its row may have been asked for while it was away.
+        self.rows.remove(&key.sequence);
+        if let Some(has_returned) = self.reading.get_mut(&key.sequence) {
+            *has_returned = true;
+        }
         let is_ahead = matches!(self.pass, Some(Pass::Available(after)) if after < Some(key));
         if !is_ahead && !self.is_recall() {
             self.mark(key);
@@ -259,17 +289,21 @@ impl Scan {
 
     /// Stops until the store has answered.
     pub(crate) fn wait_for(&mut self, sequence: Sequence) {
-        self.reading.insert(sequence);
+        self.reading.insert(sequence, false);
     }
 
     pub(crate) fn rows_read(&mut self, asked: &[Sequence], rows: &[(Sequence, Box<MessageRow>)]) {
         // Another scan of the queue may have asked.
-        if !asked.iter().any(|sequence| self.reading.contains(sequence)) {
+        if !asked
+            .iter()
+            .any(|sequence| self.reading.contains_key(sequence))
+        {
             return;
         }
         for sequence in asked {
-            self.reading.remove(sequence);
-            self.rows.insert(*sequence, None);
+            if self.reading.remove(sequence) == Some(false) {
+                self.rows.insert(*sequence, None);
+            }
         }
         let rows = rows.iter().cloned();
         self.rows
@@ -289,6 +323,18 @@ impl Scan {
 impl Scans {
     pub(super) fn has_ready(&self) -> bool {
         !self.ready.is_empty()
+    }
+
+    pub(super) fn holds_channel(&self, queue: ObjectId) -> bool {
+        self.by_queue.get(&queue).is_some_and(Scan::holds_channel)
+    }
+
+    /// Starts a recall from a transmission queue, unless one is running.
+    pub(super) fn recall(&mut self, queue: &QueueState, holds_channel: bool) {
+        let mut scan = self.take(queue.id());
+        scan.aim(Purpose::Recall, false);
+        scan.holds_channel |= holds_channel && scan.next(queue).is_some();
+        self.put_back(queue.id(), scan);
     }
 
     pub(super) fn queues(&self) -> impl Iterator<Item = ObjectId> {
@@ -311,6 +357,8 @@ impl Scans {
     /// Takes out the scan of a queue, or a new one. The queue has none unless [`Self::put_back`] follows.
     pub(super) fn take(&mut self, queue: ObjectId) -> Scan {
         self.ready.remove(&queue);
+        self.unsettled.remove(&queue);
+        self.recalls.remove(&queue);
         self.by_queue.remove(&queue).unwrap_or_default()
     }
 
@@ -324,41 +372,74 @@ impl Scans {
         if scan.is_ready() {
             self.ready.insert(queue);
         }
-        if !(scan.is_recall() && scan.is_done()) {
-            self.by_queue.insert(queue, scan);
-        }
-    }
-
-    /// Lets the paused scans try again.
-    pub(super) fn resume(&mut self) {
-        for (queue, scan) in &mut self.by_queue {
-            if std::mem::take(&mut scan.is_paused) && scan.is_ready() {
-                self.ready.insert(*queue);
+        if scan.is_recall() {
+            if scan.is_done() {
+                return;
             }
+            self.recalls.insert(queue);
+        }
+        if scan.needs_review() {
+            self.unsettled.insert(queue);
+        }
+        self.by_queue.insert(queue, scan);
+    }
+
+    /// Lets the next page of paused scans try again.
+    pub(super) fn resume(&mut self) {
+        let mut review = ScanReview {
+            next: std::mem::take(&mut self.resumed),
+            have_groups_aged: false,
+        };
+        if !self.review(&mut Page::new(), &mut review, |_| {}) {
+            self.resumed = review.next;
         }
     }
 
-    /// Lets the paused scans try again, and returns their queues. Ends the recalls that are not of a `blocked` queue.
-    pub(super) fn review(&mut self, blocked: &BTreeSet<ObjectId>, now: Timestamp) -> Vec<ObjectId> {
-        let mut paused = Vec::new();
+    /// Ends the recalls that are not of a `blocked` queue, unless they hold its channel.
+    pub(super) fn begin_review(
+        &mut self,
+        blocked: &BTreeSet<ObjectId>,
+        now: Timestamp,
+    ) -> ScanReview {
         let aging = self.aging.map(|(newest, since)| (newest, since.min(now)));
         let over = aging.filter(|(_, since)| now.since(*since) >= INCOMPLETE_GROUP_WAIT);
         self.aging = aging.filter(|_| over.is_none());
         self.aged = over.map_or(self.aged, |(newest, _)| newest);
-        self.by_queue
-            .retain(|queue, scan| !scan.is_recall() || blocked.contains(queue));
-        self.ready.clear();
-        for (queue, scan) in &mut self.by_queue {
-            paused.extend(scan.is_paused.then_some(*queue));
-            scan.is_paused = false;
-            if over.is_some() && std::mem::take(&mut scan.has_young_group) {
-                scan.restart();
-            }
-            if scan.is_ready() {
-                self.ready.insert(*queue);
+        for queue in self.recalls.clone() {
+            if !blocked.contains(&queue) && !self.holds_channel(queue) {
+                self.take(queue);
             }
         }
-        paused
+        ScanReview {
+            next: Bookmark::default(),
+            have_groups_aged: over.is_some(),
+        }
+    }
+
+    /// Lets the paused scans try again, and tells `resumed` their queues. Returns whether it has seen all.
+    pub(super) fn review(
+        &mut self,
+        page: &mut Page,
+        review: &mut ScanReview,
+        mut resumed: impl FnMut(ObjectId),
+    ) -> bool {
+        let mut found = Vec::new();
+        let is_complete = page.visit(
+            &mut review.next,
+            |rest| self.unsettled.range(rest).map(|queue| (queue, ())),
+            |queue, ()| found.push(*queue),
+        );
+        for queue in found {
+            let mut scan = self.take(queue);
+            if std::mem::take(&mut scan.is_paused) {
+                resumed(queue);
+            }
+            if review.have_groups_aged && std::mem::take(&mut scan.has_young_group) {
+                scan.restart();
+            }
+            self.put_back(queue, scan);
+        }
+        is_complete
     }
 
     /// Whether a message has been here for [`INCOMPLETE_GROUP_WAIT`]. If not, the messages up to `newest` begin to age.
@@ -375,6 +456,6 @@ impl Scans {
     }
 
     pub(super) fn need_review(&self) -> bool {
-        self.by_queue.values().any(Scan::needs_review)
+        !self.unsettled.is_empty()
     }
 }

@@ -5,14 +5,17 @@
 
 use std::time::Duration;
 
+use ferrymq_selector::QueuedFields;
 use ferrymq_types::{ObjectId, Sequence, Timestamp};
 
 use super::announcement::Draft;
 use super::demand::{Demand, filter_of, takes_any_match};
+use super::filters::Filters;
 use super::prefetch::Prefetch;
 use super::scan::{Purpose, Scan};
 use super::{Redistribution, Target, serves_waiting};
 use crate::api::{ConsumerFilter, MatchIds, Readiness, RequestId};
+use crate::bodies::Bodies;
 use crate::catalog::Catalog;
 use crate::limits::{MOVE_REST, POLLING_PERIOD, SHARE_MAX, SHARE_PATIENCE, UNSETTLED_IDLE};
 use crate::queues::{QueueState, Queues, WaiterKey, Wanted, Woken};
@@ -51,7 +54,7 @@ struct Load {
     backlog_since: Option<Timestamp>,
     prefetch: Prefetch,
     /// One for each filter of the other members, so that a busy consumer does not hold up the search for an idle one.
-    scans: BTreeMap<ConsumerFilter, Scan>,
+    scans: Filters<Scan>,
 }
 
 #[derive(Debug, Default)]
@@ -118,6 +121,24 @@ pub(super) fn is_within(at: Option<Timestamp>, period: Duration, now: Timestamp)
 }
 
 impl Load {
+    /// Shows a new message to the scans that may want it. A group is wanted for any of its messages.
+    fn mark(&mut self, bodies: &Bodies, woken: Woken, now: Timestamp) {
+        let message = bodies.get(woken.key.sequence);
+        let Some(message) = message.filter(|it| !it.descriptor.is_in_group()) else {
+            return self
+                .scans
+                .iter_mut()
+                .for_each(|(_, scan)| scan.note_available(woken.key));
+        };
+        let fields = QueuedFields::new(&message.descriptor, message.front(), 0, now);
+        let filters = Vec::from_iter(self.scans.candidates(&fields).iter().map(|it| it.0.clone()));
+        for filter in &filters {
+            if let Some(scan) = self.scans.get_mut(filter) {
+                scan.note_available(woken.key);
+            }
+        }
+    }
+
     /// The least readiness of an idle consumer that gets a part of the backlog now.
     fn yields_to(&self, now: Timestamp) -> Option<Readiness> {
         self.backlog_since?;
@@ -178,14 +199,14 @@ impl Sharing {
     }
 
     /// Returns whether the queue has consumers here.
-    pub(super) fn note_available(&mut self, woken: Woken, now: Timestamp) -> bool {
+    pub(super) fn note_available(&mut self, bodies: &Bodies, woken: Woken, now: Timestamp) -> bool {
         let Some(load) = self.loads.get_mut(&woken.queue) else {
             return false;
         };
         load.available_at = Some(now);
         load.prefetch.note_available();
-        for scan in load.scans.values_mut() {
-            scan.note_available(woken.key);
+        if !load.scans.is_empty() {
+            load.mark(bodies, woken, now);
         }
         let (newest, since) = self.aging.get_or_insert((self.aged, now));
         if now.since(*since).saturating_mul(2) <= SHARE_PATIENCE {
@@ -222,7 +243,7 @@ impl Sharing {
         if !queues.get(id).is_some_and(|it| serves_waiting(catalog, it)) {
             self.loads.remove(&id);
         } else if let Some(load) = self.loads.get_mut(&id) {
-            load.scans.clear();
+            load.scans = Filters::default();
         }
     }
 
@@ -241,7 +262,7 @@ impl Sharing {
     /// Changes all scans of a queue.
     pub(super) fn update(&mut self, queue: ObjectId, mut change: impl FnMut(&mut Scan)) {
         let load = self.loads.get_mut(&queue);
-        for (filter, scan) in load.into_iter().flat_map(|load| &mut load.scans) {
+        for (filter, scan) in load.into_iter().flat_map(|load| load.scans.iter_mut()) {
             change(scan);
             if scan.is_ready() {
                 self.ready.insert((queue, filter.clone()));
@@ -321,13 +342,14 @@ impl Redistribution {
             return;
         };
         if load.backlog_since.is_none() {
-            return load.scans.clear();
+            load.scans = Filters::default();
+            return;
         }
         let consumers = self.peers.consumers(queue.name());
         let known: BTreeSet<&ConsumerFilter> = consumers.map(|(filter, _)| filter).collect();
-        load.scans.retain(|filter, _| known.contains(filter));
+        load.scans.retain(|filter| known.contains(filter));
         for filter in self.peers.idle(queue.name()) {
-            let scan = load.scans.entry(filter.clone()).or_default();
+            let scan = load.scans.get_or_insert_with(filter, Scan::default);
             scan.aim(Purpose::Search, false);
             if scan.is_ready() {
                 self.sharing.ready.insert((queue.id(), filter.clone()));
@@ -338,8 +360,8 @@ impl Redistribution {
     /// Takes out the next scan for an idle filter. [`Self::put_sharing_scan_back`] must follow.
     pub(crate) fn next_sharing_scan(&mut self) -> Option<(ObjectId, ConsumerFilter, Scan)> {
         let (queue, filter) = self.sharing.ready.pop_first()?;
-        let scan = self.sharing.loads.get_mut(&queue)?.scans.remove(&filter)?;
-        Some((queue, filter, scan))
+        let scan = self.sharing.loads.get_mut(&queue)?.scans.get_mut(&filter)?;
+        Some((queue, filter, std::mem::take(scan)))
     }
 
     pub(crate) fn put_sharing_scan_back(
@@ -352,22 +374,22 @@ impl Redistribution {
             if scan.is_ready() {
                 self.sharing.ready.insert((queue, filter.clone()));
             }
-            load.scans.insert(filter, scan);
+            *load.scans.get_or_insert_with(&filter, Scan::default) = scan;
         }
     }
 
-    /// The next member that has not had its share, of those with an idle filter that `wants` a message.
+    /// The next member that has not had its share, of those whose consumers with this filter are idle.
     pub(crate) fn choose_idle(
         &mut self,
         queues: &Queues,
         queue: &QueueState,
-        wants: impl Fn(&ConsumerFilter) -> bool,
+        filter: &ConsumerFilter,
         now: Timestamp,
     ) -> Option<Target> {
         let least = self.sharing.loads.get(&queue.id())?.yields_to(now)?;
         let waiting = u32::try_from(queue.available_len()).unwrap_or(u32::MAX);
         let each = waiting.div_ceil(queue.inputs().max(1)).min(SHARE_MAX);
         self.peers
-            .choose_idle(queues, queue.name(), wants, (least, each), now)
+            .choose_idle(queues, queue.name(), filter, (least, each), now)
     }
 }

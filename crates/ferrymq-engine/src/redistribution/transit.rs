@@ -11,10 +11,10 @@ use crate::entry::{Entry, hash_id};
 pub(crate) const MOVING: CorrelationId = CorrelationId::new(*b"FERRYMQ UNIFORM MOVE    ");
 
 /// The backout count in four bytes and the due time in eight, big-endian. A due time of 0 is none.
-/// A forwarded message adds the id of its queue and its sequence number there, in eight bytes each.
+/// The id of its queue and its sequence number there may follow, in eight bytes each.
 const STATE_PROPERTY: &str = "mqext.ferrymq.delivery";
 
-/// Follows the due time of a bound dead letter, which moves although its retry must return.
+/// Ends the state of a bound dead letter, which moves although its retry must return.
 const BOUND: &[u8] = &[1];
 
 /// Whether a message on a transmission queue may be one that moves.
@@ -29,13 +29,17 @@ pub(crate) fn is_dead(descriptor: &MessageDescriptor) -> bool {
         .is_some_and(|it| it.current.is_some())
 }
 
-/// The properties with which a message travels; `None` if they leave no room for its state.
-pub(crate) fn properties_for(descriptor: &MessageDescriptor, entry: &Entry) -> Option<Properties> {
+/// The properties with which a message travels; `None` if they leave no room for its state. A recall returns it to `place`.
+pub(crate) fn properties_for(
+    descriptor: &MessageDescriptor,
+    entry: &Entry,
+    place: Option<(ObjectId, Sequence)>,
+) -> Option<Properties> {
     let is_bound = descriptor.placement() == Placement::Bound && is_dead(descriptor);
-    let is_needed = is_bound || entry.backout_count > 0 || entry.due.is_some();
+    let is_needed = is_bound || place.is_some() || entry.backout_count > 0 || entry.due.is_some();
     with_state(
         &descriptor.properties,
-        is_needed.then(|| state_of(entry, if is_bound { BOUND } else { &[] })),
+        is_needed.then(|| state_of(entry, place, if is_bound { BOUND } else { &[] })),
     )
 }
 
@@ -43,25 +47,27 @@ pub(crate) fn properties_for(descriptor: &MessageDescriptor, entry: &Entry) -> O
 pub(crate) fn properties_with_place(
     descriptor: &MessageDescriptor,
     entry: &Entry,
-    (queue, sequence): (ObjectId, Sequence),
+    place: (ObjectId, Sequence),
 ) -> Option<Properties> {
-    let place = [queue.get(), sequence.get()].map(u64::to_be_bytes);
-    let state = state_of(entry, place.as_flattened());
-    with_state(&descriptor.properties, Some(state)).or_else(|| properties_for(descriptor, entry))
+    let state = state_of(entry, Some(place), &[]);
+    with_state(&descriptor.properties, Some(state))
+        .or_else(|| properties_for(descriptor, entry, None))
 }
 
-fn state_of(entry: &Entry, rest: &[u8]) -> PropertyValue {
+fn state_of(entry: &Entry, place: Option<(ObjectId, Sequence)>, rest: &[u8]) -> PropertyValue {
+    let place = place.map(|(queue, sequence)| [queue.get(), sequence.get()].map(u64::to_be_bytes));
     let due = entry.due.map_or(0, Timestamp::as_millis);
     let bytes = [
         &entry.backout_count.to_be_bytes()[..],
         &due.to_be_bytes(),
+        place.as_slice().as_flattened().as_flattened(),
         rest,
     ]
     .concat();
     PropertyValue::Bytes(bytes.into())
 }
 
-/// The place from which a message was forwarded.
+/// The place that a message has left.
 pub(crate) fn former_place(descriptor: &MessageDescriptor) -> Option<(ObjectId, Sequence)> {
     let Some(PropertyValue::Bytes(bytes)) = descriptor.properties.get(STATE_PROPERTY) else {
         return None;
@@ -81,7 +87,7 @@ pub(crate) fn unpack(descriptor: &mut MessageDescriptor) -> DeliveryCount {
         delivery.count = u32::from_be_bytes(*count);
         let due = u64::from_be_bytes(due);
         delivery.due = (due > 0).then_some(Timestamp::from_millis(due));
-        if rest == BOUND {
+        if rest.as_chunks::<16>().1 == BOUND {
             descriptor.set_placement(Placement::Bound);
         }
     }

@@ -47,7 +47,7 @@ fn set_home(w: &mut World, member: &str, state: HomeState) {
     w.done(MOVER, Request::Client(request));
 }
 
-fn set_health(w: &mut World, health: ChannelHealth) {
+pub(super) fn set_health(w: &mut World, health: ChannelHealth) {
     let channel = channel_name("TO.QM2");
     w.input(Input::ChannelChanged { channel, health });
 }
@@ -67,7 +67,7 @@ fn result(w: &World, id: RequestId) -> Option<ReasonCode> {
 }
 
 /// Runs the channel to QM2 until it has nothing more to send.
-fn deliver(w: &mut World) -> Vec<Transmission> {
+pub(super) fn deliver(w: &mut World) -> Vec<Transmission> {
     let channel = || channel_name("TO.QM2");
     let open = Request::OpenSender {
         channel: channel(),

@@ -7,6 +7,7 @@
 mod handles;
 mod harness;
 mod harness_checks;
+mod recall;
 mod redistribution;
 mod reports;
 mod rows;

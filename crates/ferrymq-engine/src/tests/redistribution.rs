@@ -145,7 +145,7 @@ fn a_member_that_confirms_nothing_holds_a_bounded_backlog_for_a_bounded_time() {
 }
 
 /// QM2 has room for `room` messages of `U`, and a consumer for each of `encodings`.
-fn select(bench: &mut Bench, encodings: &[u8], room: u32) {
+pub(super) fn select(bench: &mut Bench, encodings: &[u8], room: u32) {
     let consumer = |encoding: &u8| {
         let filter = ConsumerFilter::new(MatchIds::default(), Some(by_encoding(*encoding)));
         (filter, Readiness::Waiting)
@@ -162,7 +162,7 @@ fn select(bench: &mut Bench, encodings: &[u8], room: u32) {
     bench.w.done(C1, Request::Client(request));
 }
 
-fn by_encoding(encoding: u8) -> Arc<ferrymq_selector::Selector> {
+pub(super) fn by_encoding(encoding: u8) -> Arc<ferrymq_selector::Selector> {
     Arc::new(format!("Root.MQMD.Encoding = {encoding}").parse().unwrap())
 }
 

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use ferrymq_types::{ClusterName, Priority, Properties, Property, PropertyValue};
 
+use super::cluster::Bench;
 use super::consuming::open;
 use super::harness::{C1, World, get, put, qmgr_name, queue_name, unit};
-use super::redistribution::{bench, pass};
+use super::redistribution::{self, bench, pass};
 use super::selector_model::consume;
 use super::selectors::{coloured, selector, settle};
 use crate::limits::{
@@ -103,6 +104,76 @@ fn another_members_selector_by_id_costs_the_same_at_any_depth() {
             bench.w.done(C1, Request::Client(request));
             pass(&mut bench, PRESENCE_INTERVAL);
         });
+        assert_eq!(bench.waiting(), [1, 0, 0]);
+        work
+    });
+}
+
+/// QM2 has idle consumers of `U` for the colours `c0`, `c1` and so on.
+fn remote_consumers(bench: &mut Bench, operator: &str, count: usize) {
+    let filters = (0..count).map(|n| {
+        ConsumerFilter::new(
+            MatchIds::default(),
+            selector(&format!("colour {operator} 'c{n}'")),
+        )
+    });
+    let offer = Offer {
+        room: 1_000,
+        grant: 1,
+        consumers: filters.clone().map(|it| (it, Readiness::Waiting)).collect(),
+        idle: filters.map(|it| (it, (Readiness::Waiting, 1))).collect(),
+    };
+    let mut presence = Presence::new(ClusterName::new("C").unwrap());
+    presence.offers.insert(queue_name("U"), offer);
+    let request = ClientRequest::SetPresence(qmgr_name("QM2"), Some(Arc::new(presence)));
+    bench.w.done(C1, Request::Client(request));
+}
+
+fn put_shared(bench: &mut Bench, colour: &str) {
+    bench.w.put(Put {
+        descriptor: coloured(colour).descriptor,
+        ..put("U", colour)
+    });
+}
+
+#[test]
+fn a_move_costs_the_same_beside_any_number_of_equality_selectors() {
+    for has_busy_consumer in [false, true] {
+        assert_flat(|count| {
+            let mut bench = bench();
+            bench.w.is_checked = false;
+            for n in 0..count {
+                bench.w.get_refused(Get {
+                    selector: selector(&format!("colour = 'here{n}'")),
+                    ..get("U")
+                });
+            }
+            if has_busy_consumer {
+                let get = redistribution::open(&mut bench);
+                bench.w.get_refused(get);
+            }
+            put_shared(&mut bench, "backlog");
+            remote_consumers(&mut bench, "=", count);
+            pass(&mut bench, Duration::from_secs(1));
+            settle(&mut bench.w);
+            let ((), work) = count_work(|| put_shared(&mut bench, "c7"));
+            pass(&mut bench, PRESENCE_INTERVAL);
+            settle(&mut bench.w);
+            assert_eq!(bench.waiting(), [1, 0, 0]);
+            work
+        });
+    }
+}
+
+#[test]
+fn no_step_of_a_search_grows_with_another_members_other_selectors() {
+    assert_flat(|count| {
+        let mut bench = bench();
+        bench.w.is_checked = false;
+        (0..500).for_each(|_| put_shared(&mut bench, "unwanted"));
+        put_shared(&mut bench, "c7");
+        let ((), work) = count_work(|| remote_consumers(&mut bench, "LIKE", count));
+        settle(&mut bench.w);
         assert_eq!(bench.waiting(), [1, 0, 0]);
         work
     });

@@ -69,7 +69,7 @@ fn put_many(bench: &mut Bench, count: usize) {
     }
 }
 
-fn put_at(member: &str) -> Put {
+pub(super) fn put_at(member: &str) -> Put {
     let name = ObjectName {
         queue: queue_name("U"),
         queue_manager: Some(qmgr_name(member)),

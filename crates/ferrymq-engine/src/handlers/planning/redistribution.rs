@@ -112,7 +112,9 @@ impl PlanningHandler<'_> {
         // It goes ahead of the messages that had yet to be sent.
         let position = former
             .filter(|&(of, at)| of == id && self.queues.entry(id, at).is_none())
-            .map(|(_, at)| at);
+            .map(|(_, at)| at)
+            // A running clear has not counted it.
+            .filter(|at| keeps_order || !queue.is_purged(*at));
         let target = queue.definition()?.clone();
         let MessageRow {
             mut descriptor,

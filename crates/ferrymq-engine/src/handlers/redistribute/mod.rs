@@ -28,7 +28,7 @@ use crate::handlers::moves::move_handler;
 use crate::handlers::planning::{Plan, planning_handler};
 use crate::jobs::Jobs;
 use crate::journal::Journal;
-use crate::limits::{MOVE_SCANS_PER_STEP, SELECTION_ROWS_MAX};
+use crate::limits::MOVE_SCANS_PER_STEP;
 use crate::queues::Queues;
 use crate::redistribution::{Choice, Redistribution, Scan, Target, Wish, transit};
 use crate::requests::Requests;
@@ -101,8 +101,9 @@ fn wish_of<'a>(parcel: &Parcel, rows: &'a [MessageRow], now: Timestamp) -> Optio
 }
 
 impl RedistributeHandler<'_> {
-    /// Does a bounded amount of the work that is due.
-    pub(crate) fn redistribute(&mut self, step: &mut Step<'_>) {
+    /// Does a bounded amount of the work that is due. Returns the transmission queues whose channels may send again.
+    pub(crate) fn redistribute(&mut self, step: &mut Step<'_>) -> Vec<ObjectId> {
+        let mut released = Vec::new();
         if self.redistribution.is_review_due(step.now) {
             let others = (
                 &*self.routes,
@@ -114,12 +115,18 @@ impl RedistributeHandler<'_> {
             self.redistribution
                 .review(self.catalog, self.queues, others, newest, step);
         }
+        if self.redistribution.is_comparison_due(step.now) {
+            self.redistribution
+                .follow_offers(self.catalog, self.queues, step.now);
+        }
         for _ in 0..MOVE_SCANS_PER_STEP {
             let Some((queue, scan)) = self.redistribution.next_scan() else {
                 break;
             };
             // When the queue manager stops its consumers leave, but they will be back.
-            if self.catalog.is_quiescing() || self.queues.get(queue).is_none() {
+            if (self.catalog.is_quiescing() && !scan.holds_channel())
+                || self.queues.get(queue).is_none()
+            {
                 continue;
             }
             let mut round = Round::new(queue, scan);
@@ -127,6 +134,10 @@ impl RedistributeHandler<'_> {
                 self.merge(step, &mut round);
             } else {
                 self.scan(step, &mut round, None);
+            }
+            if round.scan.holds_channel() && round.scan.is_done() {
+                released.push(queue);
+                self.redistribution.review_soon(step.now);
             }
             self.redistribution
                 .put_scan_back(queue, round.scan, step.now);
@@ -136,12 +147,17 @@ impl RedistributeHandler<'_> {
             }
         }
         self.share_backlog(step);
+        released
     }
 
     /// With `idle`, it looks only for the messages of the idle consumers that have this filter.
     fn scan(&mut self, step: &mut Step<'_>, round: &mut Round, idle: Option<&ConsumerFilter>) {
         let mut judged: usize = 0;
-        while judged < SELECTION_ROWS_MAX && round.scan.is_ready() {
+        let page = self
+            .queues
+            .get(round.queue)
+            .map_or(0, |q| self.redistribution.scan_page(q));
+        while judged < page && round.scan.is_ready() {
             let Some(queue) = self.queues.get(round.queue) else {
                 return;
             };
@@ -231,13 +247,21 @@ impl RedistributeHandler<'_> {
         let (Some(way), Some(name)) = (way, name) else {
             return;
         };
-        for ((_, entry), row) in parcel.iter().zip(&mut rows) {
+        for ((key, entry), row) in parcel.iter().zip(&mut rows) {
             let length = u64::from(entry.length).saturating_add(HEADER_BYTES);
-            let properties = transit::properties_for(&row.descriptor, entry).filter(|it| {
-                // Members share their definitions, so only a dynamic queue needs its full name.
-                !self.catalog.is_dynamic(round.queue)
-                    || self.catalog.addressed_properties(it, &name).is_ok()
-            });
+            let with = |place| {
+                transit::properties_for(&row.descriptor, entry, place).filter(|it| {
+                    // Members share their definitions, so only a dynamic queue needs its full name.
+                    !self.catalog.is_dynamic(round.queue)
+                        || self.catalog.addressed_properties(it, &name).is_ok()
+                })
+            };
+            // Older members cannot read a state with a place.
+            let place = self
+                .catalog
+                .acts_as_one()
+                .then_some((round.queue, key.sequence));
+            let properties = with(place).or_else(|| with(None));
             let (Some(properties), Ok(())) = (properties, self.queues.check_room(&way, length))
             else {
                 return;
@@ -274,7 +298,9 @@ impl RedistributeHandler<'_> {
             let from = (round.queue, key.sequence);
             let back = planning_handler!(self).plan_recall(step, from, row, &mut round.plan);
             if let Some((queue, sequence, due)) = back {
-                self.redistribution.note_recalled(queue, sequence);
+                round.scan.hold_channel();
+                let newest = Sequence::new(self.journal.last_sequence());
+                self.redistribution.note_recalled(queue, newest);
                 round.delays.extend(due.map(|due| (queue, sequence, due)));
             }
         }

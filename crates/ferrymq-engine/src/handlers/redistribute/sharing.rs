@@ -77,13 +77,12 @@ impl RedistributeHandler<'_> {
             return;
         };
         let target = match only {
-            Some(only) => {
-                self.redistribution
-                    .choose_idle(self.queues, queue, |it| it == only, step.now)
-            }
+            Some(only) => self
+                .redistribution
+                .choose_idle(self.queues, queue, only, step.now),
             None => self
                 .redistribution
-                .choose_in_turn(self.queues, queue, selects),
+                .choose_in_turn(self.queues, queue, &wish),
         };
         match target {
             None => round.scan.pause(),

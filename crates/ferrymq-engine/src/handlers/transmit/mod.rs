@@ -21,7 +21,7 @@ use crate::handlers::sender::sender_handler;
 use crate::jobs::Jobs;
 use crate::journal::Journal;
 use crate::queues::{Cause, ChannelCause, Queues, Wanted, Watched, Woken};
-use crate::redistribution::transit;
+use crate::redistribution::{Redistribution, transit};
 use crate::requests::{Chosen, Pending, Requests, SenderGet};
 use crate::routes::Routes;
 use crate::topics::Topics;
@@ -29,7 +29,9 @@ use crate::work::BTreeSet;
 
 handler! {
     TransmitHandler, transmit_handler! in transmit;
-    reads {}
+    reads {
+        redistribution: Redistribution,
+    }
     writes {
         catalog: Catalog,
         journal: Journal,
@@ -65,7 +67,7 @@ impl TransmitHandler<'_> {
 
     /// Chooses messages in order and locks them; reads those that are not in memory.
     pub(crate) fn run_sender_get(&mut self, step: &mut Step<'_>, id: RequestId, mut p: SenderGet) {
-        if p.chosen.is_empty() {
+        if p.chosen.is_empty() && !self.redistribution.holds_channel(p.queue) {
             self.choose(step, &mut p);
         }
         if p.chosen.is_empty() {
@@ -197,7 +199,7 @@ impl TransmitHandler<'_> {
     }
 
     /// A message became available on the queue of a channel that runs.
-    fn serve_sender(&mut self, step: &mut Step<'_>, channel: &ChannelName) {
+    pub(crate) fn serve_sender(&mut self, step: &mut Step<'_>, channel: &ChannelName) {
         let waiting = self.channels.waiting(channel);
         let Some(id) = waiting else {
             return;
