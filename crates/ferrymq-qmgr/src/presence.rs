@@ -22,6 +22,7 @@ pub(crate) async fn exchange(gossip: Gossip, handle: QueueManagerHandle) {
         connection: handle.connect(),
         handle: handle.clone(),
         given: BTreeMap::new(),
+        replaced: None,
     };
     let ended = handle.ended();
     if let Some(Err(failure)) = ended.run_until_cancelled(exchange.run(&gossip)).await {
@@ -41,7 +42,18 @@ struct Exchange {
     connection: Connection,
     handle: QueueManagerHandle,
     /// The entries of other queue managers that the engine has.
-    given: BTreeMap<String, Bytes>,
+    given: BTreeMap<String, (Bytes, Option<Arc<Presence>>)>,
+    /// Kept until the next change, so that the engine's thread does not have to free it.
+    replaced: Option<Arc<Presence>>,
+}
+
+/// Keeps work that grows with the number of queues off the network threads.
+async fn in_background<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Failure> {
+    tokio::task::spawn_blocking(work)
+        .await
+        .map_err(|_| unexpected())
 }
 
 impl Exchange {
@@ -57,7 +69,7 @@ impl Exchange {
                     reply = &mut answer => break reply,
                     Ok(()) = entries.changed(), if own.is_some() => {
                         let current = entries.borrow_and_update().clone();
-                        self.follow(&current);
+                        self.follow(&current).await?;
                     }
                 }
             };
@@ -72,32 +84,47 @@ impl Exchange {
                 self.given.clear();
                 entries.mark_changed();
             }
-            let value = (presence.as_ref()).map(|p| encoding::encode(p, handle.started()));
+            let (before, started) = (
+                std::mem::replace(&mut own, presence.clone()),
+                handle.started(),
+            );
+            let encode = move || {
+                drop(before);
+                presence.map(|p| encoding::encode(&p, started))
+            };
+            let value = in_background(encode).await?;
             gossip.publish(TOPIC, handle.name().as_str(), value);
-            own = presence;
         }
     }
 
     /// Gives the engine the entries that have changed.
-    fn follow(&mut self, entries: &Entries) {
+    async fn follow(&mut self, entries: &Entries) -> Result<(), Failure> {
         let me = self.handle.name().as_str();
         let gone = self.given.keys().filter(|key| !entries.contains_key(*key));
         let mut changed: Vec<(String, Option<Bytes>)> = gone.map(|k| (k.clone(), None)).collect();
         for (key, entry) in entries.iter() {
-            if key != me && self.given.get(key) != Some(&entry.value) {
+            if key != me && self.given.get(key).map(|it| &it.0) != Some(&entry.value) {
                 changed.push((key.clone(), Some(entry.value.clone())));
             }
         }
         for (key, value) in changed {
-            let presence = value.as_deref().and_then(encoding::decode);
+            let (bytes, replaced) = (value.clone(), self.replaced.take());
+            let decode = move || {
+                let presence = bytes.as_deref().and_then(encoding::decode);
+                drop(replaced);
+                presence.map(Arc::new)
+            };
+            let presence = in_background(decode).await?;
             if let Ok(member) = QueueManagerName::new(&key) {
-                let request = ClientRequest::SetPresence(member, presence.map(Arc::new));
+                let request = ClientRequest::SetPresence(member, presence.clone());
                 self.connection.tell(Request::Client(request));
             }
-            match value {
-                Some(value) => self.given.insert(key, value),
+            let before = match value {
+                Some(value) => self.given.insert(key, (value, presence)),
                 None => self.given.remove(&key),
             };
+            self.replaced = before.and_then(|it| it.1);
         }
+        Ok(())
     }
 }
