@@ -1,4 +1,4 @@
-//! Fuzzes the parsers of MQSC, distinguished names, SSLPEER patterns, selectors, MQRFH2 headers and AMQP frames.
+//! Fuzzes the parsers of MQSC, distinguished names, SSLPEER patterns, selectors, MQRFH2 headers, AMQP frames and CCDTs.
 //!
 //! libFuzzer finds new inputs by what they reach in the code. The compiler's instrumentation for that is in the stable one; only its
 //! sanitizers are not, and they look for what safe code cannot do.
@@ -15,8 +15,11 @@ const FLAGS: &str = "--cfg fuzzing -Cpasses=sancov-module -Cllvm-args=-sanitizer
 /// Bytes of a text: enough for a command with much in it, and short enough that thousands are tried in a second.
 const TEXT_BYTES_MAX: usize = 600;
 
+/// Enough for three entries of a binary CCDT.
+const CCDT_BYTES_MAX: usize = 7000;
+
 /// The binaries in `fuzz/`.
-const TARGETS: [&str; 6] = ["mqsc", "dn", "sslpeer", "selector", "rfh2", "amqp"];
+const TARGETS: [&str; 7] = ["mqsc", "dn", "sslpeer", "selector", "rfh2", "amqp", "ccdt"];
 
 /// Builds the fuzzers in a target directory of their own, and runs each for so many minutes. Their corpora are kept for the next run.
 pub(crate) fn run(workspace: &Workspace, minutes: u64) -> Result<(), Outcome> {
@@ -45,10 +48,15 @@ pub(crate) fn run(workspace: &Workspace, minutes: u64) -> Result<(), Outcome> {
         } else {
             write_seeds(&folder.join("seeds"), &format!("{name}.txt"), &corpus)?;
         }
+        let bytes_max = if name == "ccdt" {
+            CCDT_BYTES_MAX
+        } else {
+            TEXT_BYTES_MAX
+        };
         fuzz.arg(&corpus)
             .arg(format!("-artifact_prefix={}/", found.display()))
             .arg(format!("-max_total_time={}", minutes.saturating_mul(60)))
-            .arg(format!("-max_len={TEXT_BYTES_MAX}"))
+            .arg(format!("-max_len={bytes_max}"))
             .args(["-timeout=5", "-rss_limit_mb=2048", "-print_final_stats=1"]);
         workspace.step(&mut fuzz)?;
     }
@@ -66,7 +74,7 @@ fn write_seeds(folder: &Path, suffix: &str, corpus: &Path) -> Result<(), Outcome
         }
         for line in fs::read_to_string(&path).map_err(failed)?.lines() {
             if !line.trim().is_empty() && !line.starts_with('*') {
-                let bytes = if suffix == "amqp.txt" {
+                let bytes = if matches!(suffix, "amqp.txt" | "ccdt.txt") {
                     from_hex(line)
                 } else {
                     line.as_bytes().to_vec()

@@ -69,7 +69,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ),
     (
         "fuzz",
-        "fuzz the parsers of MQSC, DNs, SSLPEER, selectors and MQRFH2: [--minutes N] for each",
+        "fuzz the parsers of MQSC, DNs, SSLPEER, selectors, MQRFH2, AMQP and CCDTs: [--minutes N] for each",
     ),
     (
         "bench",
