@@ -308,8 +308,11 @@ impl Topics {
     pub(crate) fn matching(&self, topic: &str) -> Vec<u64> {
         let blocked = self.levels_blocked(topic);
         let may = |number: &u64| {
-            let subscription = self.subscriptions.get(number);
-            subscription.is_some_and(|s| s.may_match(blocked)) && !self.is_detached(*number)
+            (blocked == 0
+                || self
+                    .subscription(*number)
+                    .is_some_and(|s| s.may_match(blocked)))
+                && !self.is_detached(*number)
         };
         self.matcher
             .matching(topic)

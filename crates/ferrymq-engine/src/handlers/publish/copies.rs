@@ -1,6 +1,7 @@
 //! The copies of a publication, one for each subscription: addressed and checked before any of them is put, so that it reaches all who must
 //! have it, or nobody.
 
+use std::cell::OnceCell;
 use std::sync::Arc;
 
 use ferrymq_objects::{
@@ -54,23 +55,35 @@ pub(crate) struct Publication {
     pub(crate) accepted: Option<Timestamp>,
     /// Its place among the retained publications of its topic in a uniform cluster.
     pub(crate) version: Option<i64>,
+    /// The properties that all copies without `USERDATA` share, once the first has been made.
+    pub(crate) common_properties: OnceCell<Result<Properties, ReasonCode>>,
 }
 
 impl Publication {
     /// The properties of a subscriber's copy: 2478 if they become too many or too long.
     fn properties(&self, subscription: &Subscription) -> Result<Properties, ReasonCode> {
-        let own = &self.message.descriptor.properties;
-        if !subscription.terms.has_properties {
-            return Ok(own.clone());
+        let terms = &subscription.terms;
+        if !terms.has_properties {
+            Ok(self.message.descriptor.properties.clone())
+        } else if terms.user_data.is_empty() {
+            self.common_properties
+                .get_or_init(|| self.properties_with(""))
+                .clone()
+        } else {
+            self.properties_with(&terms.user_data)
         }
+    }
+
+    fn properties_with(&self, user_data: &str) -> Result<Properties, ReasonCode> {
+        let own = &self.message.descriptor.properties;
         let text = |name: &str, value: &str| Property {
             name: name.to_owned(),
             value: PropertyValue::String(value.to_owned()),
         };
         let mut all: Vec<Property> = own.iter().cloned().collect();
         all.push(text(TOPIC_PROPERTY, self.topic.as_str()));
-        if !subscription.terms.user_data.is_empty() {
-            all.push(text(USER_DATA_PROPERTY, &subscription.terms.user_data));
+        if !user_data.is_empty() {
+            all.push(text(USER_DATA_PROPERTY, user_data));
         }
         if self.is_retained {
             all.push(Property {

@@ -1,5 +1,6 @@
 //! Checks a publication against its topic, and decides who gets a copy.
 
+use std::cell::OnceCell;
 use std::sync::Arc;
 
 use ferrymq_objects::{Enabled, PublicationDelivery, UseDlq};
@@ -40,6 +41,7 @@ impl Publication {
             is_from_another: to.is_from_another,
             accepted,
             version,
+            common_properties: OnceCell::new(),
         })
     }
 }
@@ -115,7 +117,11 @@ impl CopyHandler<'_> {
         let hears_others = self.topics.attributes(topic).subscribes_elsewhere;
         // The ended subscriptions that get it. They come before their successors.
         let mut ended: Vec<(ObjectName, Timestamp)> = Vec::new();
-        for number in self.topics.matching(publication.topic.as_str()) {
+        let matching = self.topics.matching(topic);
+        copies
+            .addressed
+            .reserve(matching.len().min(PUBLICATION_REACH_MAX));
+        for number in matching {
             let subscription = self.topics.subscription(number);
             let Some(subscription) = subscription.filter(|s| !s.terms.request_only) else {
                 continue;
@@ -154,10 +160,6 @@ impl CopyHandler<'_> {
                 PublicationDelivery::AllDurable => subscription.is_durable(),
                 PublicationDelivery::AllAvailable => false,
             };
-            let (name, queue) = (
-                subscription.name().to_owned(),
-                subscription.destination().queue,
-            );
             let mut addressed =
                 self.address_copy(step, number, publication, may_dead_letter, copies);
             if must
@@ -170,27 +172,30 @@ impl CopyHandler<'_> {
                 addressed = self.address_copy(step, number, publication, false, copies);
                 copies.is_accepted = false;
             }
-            match addressed {
-                Ok(()) => copies.reached.push(number),
-                // Another member has acknowledged it, and keeps it until there is space.
-                Err(reason @ ReasonCode::STORAGE_MEDIUM_FULL) if publication.accepted.is_some() => {
-                    return Err(reason.into());
-                }
-                Err(reason) if must => {
-                    let object = format!("{} (subscription {name}: {reason})", publication.topic);
-                    return Err(Failure::of(ReasonCode::PUBLICATION_FAILURE, &object));
-                }
-                Err(reason) => copies.give_up(Note {
-                    message_id: publication.message.descriptor.message_id,
-                    from: self.catalog.storable(&queue),
-                    to: None,
-                    reason: AccountReason::Discarded(reason),
-                    who: format!("publication for subscription {name}"),
-                    cause_hash: 0,
-                    durable: publication.message.descriptor.persistence == Persistence::Persistent,
-                    detail: Detail::default(),
-                }),
+            let Err(reason) = addressed else {
+                copies.reached.push(number);
+                continue;
+            };
+            // Another member has acknowledged it, and keeps it until there is space.
+            if reason == ReasonCode::STORAGE_MEDIUM_FULL && publication.accepted.is_some() {
+                return Err(reason.into());
             }
+            let subscription = self.topics.subscription(number).ok_or(reason)?;
+            let name = subscription.name();
+            if must {
+                let object = format!("{} (subscription {name}: {reason})", publication.topic);
+                return Err(Failure::of(ReasonCode::PUBLICATION_FAILURE, &object));
+            }
+            copies.give_up(Note {
+                message_id: publication.message.descriptor.message_id,
+                from: self.catalog.storable(&subscription.destination().queue),
+                to: None,
+                reason: AccountReason::Discarded(reason),
+                who: format!("publication for subscription {name}"),
+                cause_hash: 0,
+                durable: publication.message.descriptor.persistence == Persistence::Persistent,
+                detail: Detail::default(),
+            });
         }
         Ok(())
     }

@@ -1,5 +1,6 @@
 //! Delivers and clears retained publications.
 
+use std::cell::OnceCell;
 use std::sync::Arc;
 
 use ferrymq_objects::UseDlq;
@@ -291,5 +292,6 @@ fn as_published(message: &Message) -> Option<Publication> {
         is_from_another: false,
         accepted: None,
         version: Some(version_of(properties).unwrap_or(0)),
+        common_properties: OnceCell::new(),
     })
 }

@@ -97,3 +97,20 @@ fn regression_the_copies_of_a_publication_are_spilled_together() {
     }
     assert!(w.disk.is_empty());
 }
+
+#[test]
+fn copies_share_their_properties() {
+    let mut w = subscribed(Limits::default());
+    w.put(publication("t", "x"));
+    let copies = w.browse("Q1");
+    let [first, second] = [0, 1].map(|n| {
+        copies[n]
+            .message
+            .descriptor
+            .properties
+            .iter()
+            .next()
+            .unwrap()
+    });
+    assert!(std::ptr::eq(first, second));
+}
