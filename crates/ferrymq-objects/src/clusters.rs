@@ -16,7 +16,7 @@ use crate::queue::local;
 use crate::topic::topics_named;
 use crate::{
     Action, Attributes, Channel, Definitions, KeptKind, KeptName, ObjectKind, Queue, QueueManager,
-    SenderChannel, Usage, channel, kept, queue, queue_manager,
+    SenderChannel, Usage, changed_keys, channel, kept, queue, queue_manager,
 };
 
 /// How many clusters one command, one name list or one queue manager's `SUSPEND` names at most.
@@ -171,6 +171,17 @@ impl Definitions {
         found.map(|(name, _)| name)
     }
 
+    /// Whether [`Self::clusters_of`] is sure to give each queue manager the same as in `before`. It reads only what has changed.
+    #[must_use]
+    pub fn has_same_clusters(&self, before: &Self) -> bool {
+        let (old, new) = (&before.queue_managers, &self.queue_managers);
+        old.len() == new.len()
+            && old
+                .values()
+                .zip(new.values())
+                .all(|(old, new)| Arc::ptr_eq(old, new) || advertises_the_same(old, new))
+    }
+
     /// What a queue manager knows of the clusters that it is in.
     #[must_use]
     pub fn clusters_of(&self, me: &QueueManager) -> Clusters {
@@ -221,6 +232,18 @@ impl Definitions {
         }
         clusters
     }
+}
+
+/// Covers everything that [`Definitions::clusters_of`] reads.
+fn advertises_the_same(old: &QueueManager, new: &QueueManager) -> bool {
+    let is_private = |queue: Option<&Queue>| queue.is_none_or(|it| queue_clusters(it) == ["", ""]);
+    old.attributes == new.attributes
+        && changed_keys(&old.channels, &new.channels).next().is_none()
+        && changed_keys(&old.kept, &new.kept)
+            .all(|name| !matches!(name.kind(), KeptKind::NameList | KeptKind::Topic))
+        && new
+            .queues_changed_since(old)
+            .all(|(_, old, new)| is_private(old) && is_private(new))
 }
 
 /// `CLUSTER` and `CLUSNL` of a queue.

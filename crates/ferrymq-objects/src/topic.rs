@@ -283,8 +283,10 @@ impl TopicTree {
 }
 
 fn topic_objects(queue_manager: &QueueManager) -> impl Iterator<Item = &KeptObject> {
-    let kept = queue_manager.kept.values();
-    kept.filter(|object| object.name.kind() == KeptKind::Topic)
+    let kept = queue_manager
+        .kept
+        .range(KeptName::before_all(KeptKind::Topic)..);
+    kept.map_while(|(name, object)| (name.kind() == KeptKind::Topic).then_some(object))
 }
 
 /// The places in the tree that objects are about, with the objects.

@@ -9,9 +9,10 @@ use std::time::Duration;
 
 use ferrymq_engine::{ClientRequest, Request};
 use ferrymq_metadata::AppliedDefinitions;
-use ferrymq_objects::{Action, Command, QueueManager};
+use ferrymq_objects::{Action, Clusters, Command, Definitions, QueueManager};
 use ferrymq_types::{QueueManagerName, ReasonCode};
 use tokio::sync::watch;
+use tokio::task::spawn_blocking;
 use tracing::{error, info};
 
 use crate::channels::ChannelInitiator;
@@ -30,6 +31,43 @@ pub(crate) struct LocalQueueManager {
     pub(crate) handle: QueueManagerHandle,
     pub(crate) channels: Arc<ChannelInitiator>,
     pub(crate) condition: Arc<Condition>,
+}
+
+/// The definitions that a queue manager was given last, and its clusters in them.
+struct Served {
+    definitions: Arc<Definitions>,
+    clusters: Arc<Clusters>,
+}
+
+impl Served {
+    /// Keeps the `Arc` of `current` if it is still right. All cluster queues are read only after a change to the clusters, and not on a network thread. `None` if the node stops.
+    async fn after(
+        before: Option<Self>,
+        definitions: &Arc<Definitions>,
+        own: &Arc<QueueManager>,
+        current: &Arc<Clusters>,
+    ) -> Option<Self> {
+        let (definitions, own, mut clusters) = (definitions.clone(), own.clone(), current.clone());
+        if before.is_some_and(|it| {
+            Arc::ptr_eq(&it.clusters, current) && definitions.has_same_clusters(&it.definitions)
+        }) {
+            return Some(Self {
+                definitions,
+                clusters,
+            });
+        }
+        let read = move || {
+            let new = definitions.clusters_of(&own);
+            if new != *clusters {
+                clusters = Arc::new(new);
+            }
+            Self {
+                definitions,
+                clusters,
+            }
+        };
+        spawn_blocking(read).await.ok()
+    }
 }
 
 /// The running queue managers: single copies, and replicas while they are active.
@@ -150,12 +188,13 @@ impl QueueManagers {
         }
     }
 
-    /// `served` is what each queue manager was given last, without what it knows of others.
     async fn serve_definitions(
-        &self,
+        self: &Arc<Self>,
         applied: &AppliedDefinitions,
-        served: &mut BTreeMap<QueueManagerName, Arc<QueueManager>>,
+        served: &mut BTreeMap<QueueManagerName, Served>,
     ) {
+        let mut earlier = std::mem::take(served);
+        let mut replaced = Vec::new();
         let locals = self.all_local();
         for local in &locals {
             let name = local.handle.name();
@@ -166,15 +205,27 @@ impl QueueManagers {
             if own.attributes.id != local.handle.objects().attributes.id {
                 continue;
             }
-            let clusters = applied.definitions.clusters_of(own);
-            let before = served.insert(name.clone(), own.clone());
-            let current = local.handle.objects();
-            let is_served = Arc::ptr_eq(own, &current)
-                || before.is_some_and(|before| Arc::ptr_eq(&before, own));
-            if is_served && *current.clusters == clusters {
+            let (before, current) = (earlier.remove(name), local.handle.objects());
+            let given = before
+                .as_ref()
+                .and_then(|it| it.definitions.queue_managers.get(name));
+            let is_served =
+                Arc::ptr_eq(own, &current) || given.is_some_and(|it| Arc::ptr_eq(it, own));
+            let Some(now) =
+                Served::after(before, &applied.definitions, own, &current.clusters).await
+            else {
+                return;
+            };
+            let clusters = now.clusters.clone();
+            served.insert(name.clone(), now);
+            if is_served && Arc::ptr_eq(&current.clusters, &clusters) {
                 continue;
             }
-            let objects = own.knowing(clusters);
+            let mut objects = own.clone();
+            if !Arc::ptr_eq(&objects.clusters, &clusters) {
+                Arc::make_mut(&mut objects).clusters = clusters;
+            }
+            replaced.push(current);
             if let Err(failure) = local
                 .handle
                 .set_objects(objects.clone(), applied.index)
@@ -195,10 +246,17 @@ impl QueueManagers {
             local.handle.set_command_version(version);
             local.channels.definitions_changed(&objects);
         }
-        for local in &locals {
-            self.serve_homes(&local.handle, applied);
-        }
-        self.served.send_replace(applied.index);
+        // Finding the ordered queues, and freeing the old clusters, can pass over all queues.
+        let (this, applied) = (self.clone(), applied.clone());
+        let finish = move || {
+            for local in &locals {
+                this.serve_homes(&local.handle, &applied);
+            }
+            this.served.send_replace(applied.index);
+            drop(replaced);
+        };
+        // A failure means that the node stops.
+        drop(spawn_blocking(finish).await);
     }
 
     /// Gives a queue manager that has the definitions `applied` the homes of its uniform cluster.

@@ -157,6 +157,14 @@ impl KeptName {
         Ok(Self { kind, name })
     }
 
+    /// Sorts before every name of this kind.
+    pub(crate) fn before_all(kind: KeptKind) -> Self {
+        Self {
+            kind,
+            name: Box::default(),
+        }
+    }
+
     /// The kind.
     #[must_use]
     pub const fn kind(&self) -> KeptKind {

@@ -377,3 +377,53 @@ fn defbind_says_when_the_place_is_chosen() {
     assert_eq!(binding("B", &not_fixed), Binding::NotFixed);
     assert_eq!(binding("C", &[("DEFBIND", word("GROUP"))]), Binding::Group);
 }
+
+#[test]
+fn only_advertised_objects_change_the_clusters() {
+    let mut b = bench();
+    let [list, topic] = [KeptKind::NameList, KeptKind::Topic].map(ObjectKind::Kept);
+    let shared = || ("CLUSTER", text("C"));
+    for (action, is_same) in [
+        (define(LocalQueue, "OWN", &[]), true),
+        (define(LocalQueue, "SHARED", &[shared()]), false),
+        (
+            Action::Alter {
+                kind: LocalQueue,
+                name: "SHARED".to_owned(),
+                attributes: attributes(&[("CLUSTER", text(""))]),
+            },
+            false,
+        ),
+        (define(list, "LIST", &[]), false),
+        (
+            define(LocalQueue, "LISTED", &[("CLUSNL", text("LIST"))]),
+            false,
+        ),
+        (
+            define(topic, "T", &[("TOPICSTR", text("t")), shared()]),
+            false,
+        ),
+        (
+            define(
+                ClusterReceiverChannel,
+                "SECOND",
+                &[("CONNAME", text("host(1414)")), shared()],
+            ),
+            false,
+        ),
+        (
+            Action::AlterQueueManager {
+                attributes: attributes(&[("CLWLUSEQ", word("ANY"))]),
+            },
+            false,
+        ),
+    ] {
+        let before = b.definitions.clone();
+        b.at("QM2", action.clone()).unwrap();
+        assert_eq!(
+            b.definitions.has_same_clusters(&before),
+            is_same,
+            "{action:?}"
+        );
+    }
+}
