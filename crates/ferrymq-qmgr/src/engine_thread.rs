@@ -48,7 +48,7 @@ use ferrymq_types::{Position, QueueManagerName, ReasonCode, WriteSet};
 use rustc_hash::FxHashMap;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, Sleep, sleep_until};
-use tracing::{debug, error, warn};
+use tracing::{error, warn};
 
 use crate::answers::Answers;
 use crate::memory::Room;
@@ -185,6 +185,8 @@ pub(crate) fn start(
         review_at: Instant::now(),
         timer: None,
         purge_pace: PurgePace::new(),
+        adopting: Vec::new(),
+        adopted_at: None,
         put_delay: handle.put_delay(),
         epoch: handle.epoch_cell(),
         jobs: jobs_receiver,
@@ -245,6 +247,10 @@ struct EngineThread {
     review_at: Instant,
     timer: Option<Pin<Box<Sleep>>>,
     purge_pace: PurgePace,
+    /// Answered when all queues and subscriptions follow the new definitions.
+    adopting: Vec<oneshot::Sender<()>>,
+    /// When the last turn of that work ended.
+    adopted_at: Option<Instant>,
     put_delay: Arc<PutDelay>,
     epoch: Arc<AtomicU64>,
     jobs: mpsc::UnboundedReceiver<Job>,
@@ -361,7 +367,11 @@ impl EngineThread {
             }
             while let Some(woken) = batch.pop_front() {
                 match woken {
-                    Woken::Job(Job::Stop) | Woken::Closed => return self.stop(&mut commit),
+                    Woken::Job(Job::Stop) | Woken::Closed => {
+                        // The next start has them in full.
+                        self.confirm_definitions();
+                        return self.stop(&mut commit);
+                    }
                     Woken::Job(Job::Convert(conversion)) => {
                         commit = self.convert(commit, conversion)?
                     }
@@ -374,6 +384,7 @@ impl EngineThread {
             }
             self.polling.end_batch();
             self.continue_walks();
+            self.continue_adoption();
             self.fill_pages();
             self.purge_if_due();
         }
@@ -499,9 +510,8 @@ impl EngineThread {
                     self.step(Input::DefinitionsChanged(objects.clone()));
                     self.objects.send_replace(objects);
                 }
-                if answer.send(()).is_err() {
-                    debug!("the caller stopped waiting for the definition update");
-                }
+                self.adopting.push(answer);
+                self.continue_adoption();
             }
             Job::Homes(index) => {
                 self.parts.note.definitions = self.parts.note.definitions.max(index);

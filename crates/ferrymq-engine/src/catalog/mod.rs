@@ -24,7 +24,7 @@ use ferrymq_types::{
 use crate::api::Failure;
 use crate::entry::ROW_BYTES;
 use crate::limits::{Limits, MANAGED_QUEUES_MAX};
-use crate::work::{BTreeMap, BTreeSet};
+use crate::work::{BTreeMap, BTreeSet, Bookmark, Page, counted};
 use dynamic::Dynamic;
 use off_queues::OffQueues;
 use private::Owners;
@@ -63,8 +63,6 @@ pub(crate) struct Catalog {
     /// The names of dynamic queues whose MQ names may also stand for other names.
     long_names: Arc<std::collections::BTreeSet<QueueName>>,
     off_queues: OffQueues,
-    /// Whether the redelivery policies changed since the queues were given theirs.
-    policies_changed: bool,
 }
 
 /// The queues that new definitions concern.
@@ -96,7 +94,6 @@ impl Catalog {
             managed_max: MANAGED_QUEUES_MAX,
             owners: Owners::default(),
             long_names: Arc::default(),
-            policies_changed: true,
         }
     }
 
@@ -214,11 +211,6 @@ impl Catalog {
         self.draining = true;
     }
 
-    /// Whether the policies changed since the last call.
-    pub(crate) fn take_policy_change(&mut self) -> bool {
-        std::mem::take(&mut self.policies_changed)
-    }
-
     pub(crate) fn local_of(&self, name: &QueueName) -> Result<ObjectId, Failure> {
         self.local(name).map_err(|reason| Failure::of(reason, name))
     }
@@ -317,11 +309,11 @@ impl Catalog {
         ["queue manager ", self.qmgr.attributes.name.as_str()].concat()
     }
 
-    /// Installs new definitions. Returns the previous ones, and the queues that the change concerns; `None` is all.
+    /// Installs new definitions. Returns the previous ones, and the queues whose definition or use has changed.
     pub(crate) fn replace(
         &mut self,
         defined: &Arc<QueueManager>,
-    ) -> (Arc<QueueManager>, Option<ChangedQueues>) {
+    ) -> (Arc<QueueManager>, ChangedQueues) {
         let mut all = QueueManager::clone(defined);
         all.queues.clone_from(&self.qmgr.queues);
         let before = std::mem::replace(&mut self.qmgr, Arc::new(all));
@@ -338,6 +330,10 @@ impl Catalog {
         changed
             .names
             .extend(std::iter::from_fn(|| self.next_reclassified()));
+        let [old, new] = [&before, defined].map(|it| &it.attributes.dead_letter_queue_name);
+        if old != new {
+            changed.names.extend(old.iter().chain(new).cloned());
+        }
         for name in &changed.names {
             for qmgr in [&before, &self.qmgr] {
                 if let Some(Queue::Local(local)) = qmgr.queues.get(name) {
@@ -345,15 +341,26 @@ impl Catalog {
                 }
             }
         }
-        // What policies say of a queue depends on whether it is the dead-letter queue.
-        let dead_letter_queue = |q: &QueueManager| q.attributes.dead_letter_queue_name.clone();
-        self.policies_changed = before.redelivery != self.qmgr.redelivery
-            || dead_letter_queue(&before) != dead_letter_queue(&self.qmgr)
-            || before.attributes.names_dead_letters_by_topic()
-                != self.qmgr.attributes.names_dead_letters_by_topic()
-            || before.dead_letter_rules != self.qmgr.dead_letter_rules;
-        let concerns_all = self.policies_changed || before.attributes != self.qmgr.attributes;
-        (before, (!concerns_all).then_some(changed))
+        (before, changed)
+    }
+
+    /// Adds the next page of the local queues to `changed`. Returns whether it was the last.
+    pub(crate) fn add_page(
+        &self,
+        page: &mut Page,
+        mark: &mut Bookmark<QueueName>,
+        changed: &mut ChangedQueues,
+    ) -> bool {
+        page.visit(
+            mark,
+            |rest| counted(self.qmgr.queues.range::<_, QueueName>(rest)),
+            |name, queue| {
+                if let Queue::Local(local) = queue {
+                    changed.names.insert(name.clone());
+                    changed.ids.insert(local.base.id);
+                }
+            },
+        )
     }
 }
 

@@ -284,20 +284,9 @@ impl DeadLetters {
         }))
     }
 
-    /// Counts the dead letters that are past `DLQEXPIRY` under policies that have just changed.
-    pub(crate) fn count_overdue(&mut self, catalog: &Catalog, queues: &Queues, now: Timestamp) {
-        let attended = queues
-            .iter()
-            .filter(|q| q.attended() == Some(Attended::Dead));
-        let groups = attended
-            .filter_map(|q| q.dead())
-            .flat_map(|dead| dead.retained());
-        let counts = groups.filter_map(|(queue, queue_manager, subscriber, times)| {
-            let kept = queues.retention(catalog, queue, queue_manager, subscriber)?;
-            Some(times.filter(|died| now.since(*died) >= kept).count() as u64)
-        });
-        let overdue: u64 = counts.sum();
-        self.service.overdue = self.service.overdue.max(overdue);
+    /// So many dead letters are past `DLQEXPIRY` under policies that have just changed.
+    pub(crate) fn note_overdue(&mut self, count: u64) {
+        self.service.overdue = self.service.overdue.max(count);
     }
 
     /// The rules that are for a message, in their order.

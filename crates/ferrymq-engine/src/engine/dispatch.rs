@@ -1,8 +1,5 @@
 //! Maps requests and lifecycle inputs to components and handlers.
 
-use std::sync::Arc;
-
-use ferrymq_objects::QueueManager;
 use ferrymq_types::{Placement, Position, ReasonCode};
 
 use super::Engine;
@@ -32,7 +29,6 @@ use crate::handlers::sender::sender_handler;
 use crate::handlers::status::status_handler;
 use crate::handlers::subscriptions::subscription_handler;
 use crate::handlers::transmit::transmit_handler;
-use crate::queues::{Cause, ChannelCause};
 use crate::redistribution::transit;
 use crate::requests::{PendingDeadLetter, SenderGet};
 
@@ -649,56 +645,6 @@ impl Engine {
             let ends = reader.fail_if_quiescing;
             ends.then(|| ReasonCode::Q_MGR_QUIESCING.into())
         });
-    }
-
-    pub(super) fn definitions_changed(&mut self, step: &mut Step<'_>, qmgr: Arc<QueueManager>) {
-        let (before, changed) = self.catalog.replace(&qmgr);
-        let gets = self.take_superseded_gets();
-        let could_trigger = match &changed {
-            Some(changed) => {
-                queue_admin_handler!(self).adopt_changed(step, &before, &changed.names)
-            }
-            None => {
-                let could_trigger =
-                    provisioning_handler!(self).adopt_definitions(&mut self.events, step.now);
-                queue_admin_handler!(self).drop_queues(step);
-                could_trigger
-            }
-        };
-        if before.redelivery != self.catalog.qmgr().redelivery {
-            self.dead_letters
-                .count_overdue(&self.catalog, &self.queues, step.now);
-        }
-        sender_handler!(self).drop_channels(step, &before);
-        subscription_handler!(self).adopt_topics(step, &before);
-        if before.clusters != self.catalog.qmgr().clusters {
-            queue_admin_handler!(self).adopt_clusters(step);
-        }
-        match &changed {
-            Some(changed) => {
-                for name in &changed.names {
-                    if let Ok((read, _)) = before.resolve_for_input(name)
-                        && self.queues.input_queue(&self.catalog, name).ok() != Some(read.base.id)
-                    {
-                        move_handler!(self).end_inhibited_reads_of(step, read.base.id);
-                    }
-                }
-            }
-            None => move_handler!(self).end_inhibited_reads(step),
-        }
-        sender_handler!(self).end_inhibited_senders(step);
-        for queue in could_trigger {
-            self.queues
-                .trigger_channel(&self.catalog, step, queue, ChannelCause::Check);
-            self.queues.check_trigger(queue, Cause::Changed);
-        }
-        move_handler!(self).retry_poison(step);
-        self.adopt_uniform_cluster(
-            step.now,
-            changed.as_ref(),
-            before.clusters != self.catalog.qmgr().clusters,
-        );
-        self.pass_to_heirs(step, gets);
     }
 
     /// The connection is gone: what it waited for ends, what it did not commit is backed out (invariant A5).

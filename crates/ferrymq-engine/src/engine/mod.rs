@@ -2,6 +2,7 @@
 
 mod admission;
 mod dead_letters;
+mod definitions;
 mod delivery;
 mod dispatch;
 mod forwarding;
@@ -48,6 +49,7 @@ use crate::requests::Requests;
 use crate::routes::Routes;
 use crate::topics::Topics;
 use crate::transactions::Transactions;
+use definitions::Adoption;
 use queries::Queries;
 
 pub use admission::PutAdmission;
@@ -75,6 +77,7 @@ pub struct Engine {
     redistribution: Redistribution,
     forwarding: Forwarding,
     queries: Queries,
+    adoption: Adoption,
     admission: PutAdmission,
     put_names: Names,
 }
@@ -98,6 +101,7 @@ impl Engine {
             redistribution: Redistribution::default(),
             forwarding: Forwarding::default(),
             queries: Queries::default(),
+            adoption: Adoption::default(),
             admission: PutAdmission::default(),
             put_names: Names::default(),
         }

@@ -207,6 +207,10 @@ impl Engine {
             Query::Strays(pass) => {
                 Reply::Client(ClientReply::Topics(TopicReply::Names(pass.found)))
             }
+            // A subscription may be about to get another topic.
+            Query::Promise(..) if self.is_adopting_definitions() => {
+                return Err(ReasonCode::CALL_IN_PROGRESS);
+            }
             Query::Promise(to, draft) => {
                 let wanted = self.topics.promise(&self.catalog, to, draft, now)?;
                 Reply::Client(ClientReply::Topics(TopicReply::Hashes(wanted)))

@@ -29,6 +29,7 @@ impl Engine {
             self.dead_letters.next_tick(),
             self.requests.next_tick(),
             self.queries.are_running().then_some(Timestamp::ZERO),
+            self.is_adopting_definitions().then_some(Timestamp::ZERO),
             self.redistribution.next_tick(),
             self.forwarding.next_tick(),
         ]
@@ -55,10 +56,14 @@ impl Engine {
     }
 
     pub(super) fn tick(&mut self, step: &mut Step<'_>) {
+        self.continue_adoption(step);
         queue_admin_handler!(self).continue_purges(step);
         move_handler!(self).scan_expiry(step);
         availability_handler!(self).redeliver(step);
-        redrive_handler!(self).attend(step);
+        // A dead letter's retention is that of another queue, which may still have its old policy.
+        if !self.is_adopting_definitions() {
+            redrive_handler!(self).attend(step);
+        }
         redrive_handler!(self).run_jobs(step);
         self.dead_letters
             .look_at_queues(&self.catalog, &self.queues, step);

@@ -247,27 +247,16 @@ impl ProvisioningHandler<'_> {
         }
     }
 
-    /// Gives every local queue its definition, and keeps the orders that depend on one. Returns the queues whose trigger may
-    /// have become due by the change.
-    pub(crate) fn adopt_definitions(
-        &mut self,
-        events: &mut Events,
-        now: Timestamp,
-    ) -> Vec<ObjectId> {
+    /// Creates the defined queues of a new engine.
+    pub(crate) fn adopt_definitions(&mut self, events: &mut Events, now: Timestamp) {
         let qmgr = Arc::clone(self.catalog.qmgr());
         events.reindex(self.catalog);
-        let mut could_trigger = Vec::new();
-        if self.catalog.take_policy_change() {
-            self.adopt_policies();
-        }
+        self.dead_letters.adopt_rules(&qmgr);
         for queue in qmgr.queues.values() {
-            if let Queue::Local(definition) = queue
-                && self.adopt(definition, now)
-            {
-                could_trigger.push(definition.base.id);
+            if let Queue::Local(definition) = queue {
+                self.adopt(definition, now);
             }
         }
-        could_trigger
     }
 
     /// Follows a change to the `BOQNAME` of a dynamic queue.
@@ -279,17 +268,15 @@ impl ProvisioningHandler<'_> {
         }
     }
 
-    /// Gives every queue what the policies say of it now. Messages that wait already are due when they were.
-    fn adopt_policies(&mut self) {
-        self.dead_letters.adopt_rules(self.catalog.qmgr());
-        let attended =
-            |definition: &LocalQueue| self.dead_letters.attends(self.catalog.qmgr(), definition);
-        self.queues.adopt_policies(self.catalog, attended);
-        for q in self.queues.iter() {
-            if q.definition().is_some() && q.dead().is_some() {
-                // What was to be done with its dead messages may be another thing now, or nothing.
-                self.dead_letters.rescan(q.id());
-            }
+    /// Applies the current policies and rules to a queue. Its delayed messages keep their times.
+    pub(crate) fn adopt_policy(&mut self, id: ObjectId) {
+        let Some(definition) = self.queues.get(id).and_then(|q| q.definition()) else {
+            return;
+        };
+        let attended = self.dead_letters.attends(self.catalog.qmgr(), definition);
+        self.queues.adopt_policy(self.catalog, id, attended);
+        if self.queues.get(id).is_some_and(|q| q.dead().is_some()) {
+            self.dead_letters.rescan(id);
         }
     }
 

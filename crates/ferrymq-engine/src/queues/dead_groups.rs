@@ -46,6 +46,10 @@ struct Group {
     count: u64,
 }
 
+/// Where [`Queues::count_overdue`] continues: the queue, the group and the dead letter.
+pub(crate) type OverdueBookmark =
+    Bookmark<ObjectId, Bookmark<u32, Bookmark<(u32, Timestamp, Sequence)>>>;
+
 /// The groups of a queue.
 #[derive(Debug, Default)]
 pub(crate) struct DeadGroups {
@@ -297,6 +301,33 @@ impl DeadGroups {
         self.oldest_first(number).next().map(|(time, _)| time)
     }
 
+    /// Counts a page of a group's dead letters that are old, except restored ones. Returns whether it was the last.
+    fn count_oldest(
+        &self,
+        page: &mut Page,
+        mark: &mut Bookmark<(u32, Timestamp, Sequence)>,
+        number: u32,
+        is_old: impl Fn(Timestamp) -> bool,
+        count: &mut u64,
+    ) -> bool {
+        let first = Included((number, Timestamp::ZERO, Sequence::ZERO));
+        page.visit(
+            mark,
+            |(from, _)| {
+                let rest = self
+                    .by_time
+                    .range(if from == Unbounded { first } else { from });
+                rest.take_while(move |((group, died, _), _)| *group == number && is_old(*died))
+            },
+            |(_, _, sequence), _| {
+                let is_restored = self
+                    .attention(*sequence)
+                    .is_some_and(Attention::is_restored);
+                *count = count.saturating_add(u64::from(!is_restored));
+            },
+        )
+    }
+
     fn oldest_first(&self, number: u32) -> impl Iterator<Item = (Timestamp, Sequence)> {
         let from = self
             .by_time
@@ -364,6 +395,44 @@ impl QueueState {
 }
 
 impl Queues {
+    /// Counts a page of the dead letters that are past `DLQEXPIRY`. Returns whether it was the last.
+    pub(crate) fn count_overdue(
+        &self,
+        catalog: &Catalog,
+        page: &mut Page,
+        mark: &mut OverdueBookmark,
+        count: &mut u64,
+        now: Timestamp,
+    ) -> bool {
+        page.visit_nested(
+            mark,
+            |rest| self.with_dead(rest),
+            |page, mark, _, q| {
+                let Some(dead) = q.dead().filter(|_| q.attended == Some(Attended::Dead)) else {
+                    return true;
+                };
+                page.visit_nested(
+                    mark,
+                    |rest| dead.groups.range(rest),
+                    |page, mark, number, group| {
+                        let (_, _, queue, queue_manager, subscriber) = &group.key;
+                        let kept =
+                            self.retention(catalog, queue, queue_manager, subscriber.as_deref());
+                        kept.is_none_or(|kept| {
+                            dead.count_oldest(
+                                page,
+                                mark,
+                                *number,
+                                |died| now.since(died) >= kept,
+                                count,
+                            )
+                        })
+                    },
+                )
+            },
+        )
+    }
+
     pub(crate) fn first_of_group(&self, (queue, number): DeadGroupPlace) -> Option<Sequence> {
         let dead = self.by_id.get(&queue)?.dead.as_ref()?;
         let ((group, sequence), _) = dead

@@ -153,23 +153,22 @@ impl Queues {
         }
     }
 
-    /// Gives every queue the settings of the current redelivery policies.
-    pub(crate) fn adopt_policies(
+    /// Gives a queue the settings of the current redelivery policies.
+    pub(crate) fn adopt_policy(
         &mut self,
         catalog: &Catalog,
-        attended: impl Fn(&LocalQueue) -> Option<Attended>,
+        id: ObjectId,
+        attended: Option<Attended>,
     ) {
-        for (id, q) in &mut self.by_id {
-            let Some(definition) = &q.definition else {
-                continue;
-            };
-            q.attended = attended(definition);
-            let was_strict = q.is_strict();
-            q.resolve_policy(catalog.qmgr());
-            self.targets.file(catalog.qmgr(), q);
-            if was_strict && !q.is_strict() {
-                self.released.insert(*id);
-            }
+        let Some(q) = self.by_id.get_mut(&id) else {
+            return;
+        };
+        q.attended = attended;
+        let was_strict = q.is_strict();
+        q.resolve_policy(catalog.qmgr());
+        self.targets.file(catalog.qmgr(), q);
+        if was_strict && !q.is_strict() {
+            self.released.insert(id);
         }
     }
 

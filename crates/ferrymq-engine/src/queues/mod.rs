@@ -55,7 +55,7 @@ use purges::Purges;
 use targets::Targets;
 
 pub(crate) use criteria::{Reach, Wanted};
-pub(crate) use dead_groups::{Attended, Attention, HEADERLESS, Known};
+pub(crate) use dead_groups::{Attended, Attention, HEADERLESS, Known, OverdueBookmark};
 pub(crate) use definitions::Undefined;
 pub(crate) use dump::{MessageBookmark, dump_item};
 pub(crate) use facts::Woken;

@@ -17,7 +17,7 @@ use crate::api::{ConnectionId, HandleId, ObjectName, Step};
 use crate::catalog::Catalog;
 use crate::journal::account_name;
 use crate::queues::Queues;
-use crate::work::BTreeSet;
+use crate::work::{BTreeSet, Rest};
 
 /// What a subscription is called that was given no name.
 pub(crate) const UNNAMED: &str = "SYSTEM.SUBSCRIPTION.";
@@ -233,6 +233,14 @@ impl Topics {
     pub(crate) fn subscriptions(&self) -> impl Iterator<Item = (u64, &Subscription)> {
         let live = self.subscriptions.iter().filter(|(_, s)| !s.has_ended());
         live.map(|(number, s)| (*number, s))
+    }
+
+    /// Includes those that have ended.
+    pub(crate) fn subscriptions_in(
+        &self,
+        numbers: Rest<u64>,
+    ) -> impl Iterator<Item = (&u64, &Subscription)> {
+        self.subscriptions.range(numbers)
     }
 
     pub(crate) fn number_of(&self, name: &str) -> Option<u64> {

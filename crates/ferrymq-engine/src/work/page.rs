@@ -36,6 +36,10 @@ impl Page {
         Self(Self::ENTRIES)
     }
 
+    pub(crate) const fn of(entries: usize) -> Self {
+        Self(entries)
+    }
+
     pub(crate) const fn with_extra(entries: usize) -> Self {
         Self(Self::ENTRIES.saturating_add(entries))
     }

@@ -293,17 +293,9 @@ impl MoveHandler<'_> {
         self.carry_out(step, plan);
     }
 
-    /// Gets and browses of a queue that may no longer be got from: `GET(DISABLED)` ends them with 2016.
-    pub(crate) fn end_inhibited_reads(&mut self, step: &mut Step<'_>) {
-        self.end_inhibited(step, self.requests.iter().map(|(id, _)| *id).collect());
-    }
-
-    /// As [`Self::end_inhibited_reads`], after a change to one queue alone.
+    /// Ends the gets and browses of a queue that may no longer be read: with 2016 after `GET(DISABLED)`.
     pub(crate) fn end_inhibited_reads_of(&mut self, step: &mut Step<'_>, queue: ObjectId) {
-        self.end_inhibited(step, self.requests.of_queue(queue));
-    }
-
-    fn end_inhibited(&mut self, step: &mut Step<'_>, reads: Vec<RequestId>) {
+        let reads = self.requests.of_queue(queue);
         let over: Vec<(RequestId, Failure)> = reads
             .into_iter()
             .filter_map(|id| Some((id, self.inhibited(&self.requests.get(id)?.reader()?)?)))

@@ -14,6 +14,7 @@ use crate::handlers::messages::message_handler;
 use crate::handlers::queue_admin::queue_admin_handler;
 use crate::limits::CHANGES_PER_WRITE_SET;
 use crate::topics::{Origin, Subscription, TopicHandle, spans_cluster};
+use crate::work::{Bookmark, Page};
 
 fn at_once(reply: TopicReply) -> (Position, Reply) {
     (Position::ZERO, Reply::Client(ClientReply::Topics(reply)))
@@ -126,16 +127,29 @@ impl SubscriptionHandler<'_> {
         self.end_subscription(step, number)
     }
 
-    /// Stores the non-durable subscriptions that have just begun to get publications of other members.
-    pub(super) fn store_non_durable(&mut self, step: &mut Step<'_>) {
-        let all = self.topics.subscriptions();
-        let new = all.filter(|(_, s)| !s.is_stored && s.needs_row(self.catalog));
-        let rows = Vec::from_iter(new.map(|(number, s)| s.row(self.catalog, number)));
+    /// Stores a page of the non-durable subscriptions that have just begun to get publications of other members. Returns whether it was the last.
+    pub(crate) fn store_non_durable(
+        &mut self,
+        step: &mut Step<'_>,
+        page: &mut Page,
+        mark: &mut Bookmark<u64>,
+    ) -> bool {
+        let mut rows = Vec::new();
+        let is_last = page.visit(
+            mark,
+            |rest| self.topics.subscriptions_in(rest),
+            |number, s| {
+                if !s.has_ended() && !s.is_stored && s.needs_row(self.catalog) {
+                    rows.push(s.row(self.catalog, *number));
+                }
+            },
+        );
         for row in rows {
             self.topics.note_stored(row.number);
             self.journal
                 .write(step, vec![Change::SetSubscription(Box::new(row))]);
         }
+        is_last
     }
 
     fn named(&self, name: &str) -> Result<(u64, &Subscription), Failure> {

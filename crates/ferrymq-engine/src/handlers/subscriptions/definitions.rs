@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use ferrymq_objects::{KeptKind, KeptObject, Queue, QueueManager, changed_keys};
+use ferrymq_objects::{KeptKind, KeptName, KeptObject, Queue, QueueManager, changed_keys};
 use ferrymq_types::{CorrelationId, ObjectId, QueueName, ReasonCode, Timestamp};
 
 use super::SubscriptionHandler;
 use crate::api::Step;
 use crate::handlers::queue_admin::queue_admin_handler;
 use crate::topics::{DURABLE_QUEUES, Origin, Subscription, is_managed};
-use crate::work::{BTreeMap, BTreeSet, counted};
+use crate::work::{BTreeMap, BTreeSet, Bookmark, Page, counted};
 
 /// What is remembered of a subscription that a command defined.
 struct Known {
@@ -20,29 +20,20 @@ struct Known {
 }
 
 impl SubscriptionHandler<'_> {
-    /// The definitions changed: topics are as they say now, and so are the subscriptions that they make.
+    /// Follows the changed topic and subscription objects.
     pub(crate) fn adopt_topics(&mut self, step: &mut Step<'_>, before: &QueueManager) {
         let qmgr = Arc::clone(self.catalog.qmgr());
         let changed = Vec::from_iter(changed_keys(&before.kept, &qmgr.kept));
-        let topics_changed = changed.iter().any(|name| name.kind() == KeptKind::Topic);
         let (old, new) = (&before.clusters, &qmgr.clusters);
-        if !changed.is_empty() || old != new {
+        if !changed.is_empty() || old.members != new.members || old.topics != new.topics {
             self.topics.distrust_all(self.catalog);
         }
-        if topics_changed
-            || before.attributes != qmgr.attributes
-            || old.members != new.members
-            || old.topics != new.topics
-        {
-            self.store_non_durable(step);
+        if changed.iter().any(|name| name.kind() == KeptKind::Topic) {
+            self.topics.rebuild_tree(self.catalog);
         }
         let mut concerned = QueueManager::clone(&qmgr);
-        if topics_changed {
-            self.topics.rebuild_tree(self.catalog);
-        } else {
-            let present = changed.iter().filter_map(|name| qmgr.kept.get(*name));
-            concerned.kept = present.map(|it| (it.name.clone(), it.clone())).collect();
-        }
+        let present = changed.iter().filter_map(|name| qmgr.kept.get(*name));
+        concerned.kept = present.map(|it| (it.name.clone(), it.clone())).collect();
         self.adopt_subscriptions(step, &concerned, BTreeMap::new());
         for old in changed.iter().filter_map(|name| before.kept.get(*name)) {
             if qmgr.kept.get(&old.name).is_none_or(|new| new.id != old.id)
@@ -56,6 +47,27 @@ impl SubscriptionHandler<'_> {
             }
         }
         self.provide_queues(step);
+    }
+
+    /// Resolves `TOPICOBJ` again for a page of the defined subscriptions. Returns whether it was the last.
+    pub(crate) fn follow_topic_objects(
+        &mut self,
+        step: &mut Step<'_>,
+        page: &mut Page,
+        mark: &mut Bookmark<KeptName>,
+    ) -> bool {
+        let qmgr = Arc::clone(self.catalog.qmgr());
+        let mut concerned = QueueManager::clone(&qmgr);
+        concerned.kept.clear();
+        let is_last = page.visit(
+            mark,
+            |rest| qmgr.kept.range::<_, KeptName>(rest),
+            |name, object| {
+                concerned.kept.insert(name.clone(), object.clone());
+            },
+        );
+        self.adopt_subscriptions(step, &concerned, BTreeMap::new());
+        is_last
     }
 
     /// Whether a durable subscription to this topic can get a managed queue now.

@@ -1,5 +1,6 @@
 //! Redelivery policies: delays, dead-letter queues of one queue, expiry queues, and the record that goes with what failed.
 
+mod adoption;
 mod alerts;
 mod dead_groups;
 mod elsewhere;

@@ -1,5 +1,6 @@
 //! Publish and subscribe.
 
+mod adoption;
 mod delivery;
 mod jms;
 mod matching;
