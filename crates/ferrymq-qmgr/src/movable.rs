@@ -176,6 +176,10 @@ impl Movable {
         secret.len() == SECRET_LENGTH && pairs.fold(0, |differ, (a, b)| differ | (a ^ b)) == 0
     }
 
+    pub(crate) fn secret_hash(&self, hasher: &impl std::hash::BuildHasher) -> u64 {
+        hasher.hash_one(self.secret.as_str())
+    }
+
     fn update(&self, change: impl FnOnce(&mut MoveState)) {
         self.state.send_if_modified(|state| {
             change(state);

@@ -22,7 +22,7 @@ use tracing::info;
 
 use crate::engine_thread::handle::unexpected;
 use crate::homes::Homes;
-use crate::homes::uses::local_uses;
+use crate::homes::uses::{PAGE, local_uses};
 use crate::movable::Mobility;
 use crate::subscriptions;
 use calls::{Flush, Prepare};
@@ -125,16 +125,19 @@ async fn claim_backlogs(homes: &Homes) -> Result<(), Failure> {
     let Some(view) = view.filter(|it| it.has_homeless_queue()) else {
         return Ok(());
     };
-    let mut keys = Vec::new();
-    for name in view.ordered() {
-        if view.table().of_queue(name).is_none() {
-            keys.push(HomeKey::Queue(name.clone()));
+    let mut names = view.ordered().iter();
+    while names.len() > 0 {
+        let mut keys = Vec::new();
+        for name in names.by_ref().take(PAGE) {
+            if view.table().of_queue(name).is_none() {
+                keys.push(HomeKey::Queue(name.clone()));
+            }
         }
-    }
-    let uses = local_uses(homes.handle(), keys.clone()).await?;
-    for (key, found) in keys.iter().zip(uses) {
-        if found != HomeUse::Unused {
-            homes.ensure(key, false).await?;
+        let uses = local_uses(homes.handle(), keys.clone()).await?;
+        for (key, found) in keys.iter().zip(uses) {
+            if found != HomeUse::Unused {
+                homes.ensure(key, false).await?;
+            }
         }
     }
     Ok(())

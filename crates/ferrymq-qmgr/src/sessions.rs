@@ -1,11 +1,13 @@
 //! The sessions of applications with one queue manager, for `DISPLAY CONN`, `STOP CONN` and application balancing.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
+use std::hash::{BuildHasher, RandomState};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use ferrymq_mqsc::ConnectionStatus;
+use ferrymq_objects::ObjectMap;
 use ferrymq_transport::PeerInfo;
 use ferrymq_types::Timestamp;
 use tokio::time::timeout;
@@ -22,7 +24,10 @@ const DISMISSAL_GRACE: Duration = Duration::from_secs(60);
 /// Sessions by the number of their connection.
 #[derive(Debug, Default)]
 pub(crate) struct Sessions {
-    running: Mutex<BTreeMap<u64, Arc<Entry>>>,
+    running: Mutex<ObjectMap<u64, Arc<Entry>>>,
+    /// The movable ones by a keyed hash of their secret, so that the time of a search reveals nothing.
+    by_secret: Mutex<BTreeSet<(u64, u64)>>,
+    hasher: RandomState,
     started: AtomicU64,
 }
 
@@ -49,8 +54,30 @@ pub(crate) struct Listed {
 }
 
 impl Sessions {
-    fn running(&self) -> MutexGuard<'_, BTreeMap<u64, Arc<Entry>>> {
+    fn running(&self) -> MutexGuard<'_, ObjectMap<u64, Arc<Entry>>> {
         self.running.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// It shares the map's memory, so a pass over all sessions needs no lock.
+    fn snapshot(&self) -> ObjectMap<u64, Arc<Entry>> {
+        self.running().clone()
+    }
+
+    fn by_secret(&self) -> MutexGuard<'_, BTreeSet<(u64, u64)>> {
+        self.by_secret
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn secret_key(&self, entry: &Entry) -> Option<(u64, u64)> {
+        Some((
+            entry.mobility.movable()?.secret_hash(&self.hasher),
+            entry.status.id,
+        ))
+    }
+
+    pub(crate) fn count(&self) -> usize {
+        self.running().len()
     }
 
     /// Lists a session.
@@ -72,6 +99,7 @@ impl Sessions {
             ended: CancellationToken::new(),
         });
         running.insert(entry.status.id, entry.clone());
+        self.by_secret().extend(self.secret_key(&entry));
         Listed {
             sessions: self.clone(),
             entry,
@@ -80,7 +108,7 @@ impl Sessions {
 
     /// Those that run now.
     pub(crate) fn all(&self) -> Vec<ConnectionStatus> {
-        self.running()
+        self.snapshot()
             .values()
             .map(|entry| entry.status.clone())
             .collect()
@@ -91,21 +119,29 @@ impl Sessions {
     }
 
     pub(crate) fn entries(&self) -> Vec<Arc<Entry>> {
-        self.running().values().cloned().collect()
+        self.snapshot().values().cloned().collect()
     }
 
     /// The movable session whose client has this secret.
     pub(crate) fn with_secret(&self, secret: &str) -> Option<Arc<Entry>> {
-        let has_secret = |entry: &&Arc<Entry>| {
+        let has_secret = |entry: &Arc<Entry>| {
             let movable = entry.mobility.movable();
             movable.is_some_and(|movable| movable.has_secret(secret))
         };
-        self.running().values().find(has_secret).cloned()
+        let hash = self.hasher.hash_one(secret);
+        let keys = Vec::from_iter(
+            self.by_secret()
+                .range((hash, 0)..=(hash, u64::MAX))
+                .copied(),
+        );
+        keys.into_iter()
+            .filter_map(|(_, id)| self.with_id(id))
+            .find(has_secret)
     }
 
     /// How many running sessions of the same application were listed before this one.
     pub(crate) fn instances_before(&self, session: &Entry) -> usize {
-        let running = self.running();
+        let running = self.snapshot();
         let earlier = running.values().filter(|it| it.number < session.number);
         earlier
             .filter(|it| it.status.application == session.status.application)
@@ -198,6 +234,9 @@ impl Listed {
 impl Drop for Listed {
     fn drop(&mut self) {
         self.sessions.running().remove(&self.entry.status.id);
+        if let Some(key) = self.sessions.secret_key(&self.entry) {
+            self.sessions.by_secret().remove(&key);
+        }
         self.entry.ended.cancel();
     }
 }

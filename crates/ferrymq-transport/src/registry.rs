@@ -7,6 +7,9 @@ use ferrymq_tls::PeerRole;
 
 use crate::peer::PeerInfo;
 
+/// A listing copies so many entries at a time, because each new connection needs the lock too.
+const PAGE: usize = 256;
+
 /// A list of open connections. Clones share it.
 #[derive(Debug, Clone, Default)]
 pub struct ConnectionRegistry {
@@ -42,7 +45,21 @@ impl ConnectionRegistry {
     /// The connections that are open now, oldest first.
     #[must_use]
     pub fn open(&self) -> Vec<Arc<OpenConnection>> {
-        self.state().open.values().cloned().collect()
+        let mut all: Vec<Arc<OpenConnection>> = Vec::new();
+        loop {
+            let (listed, next) = (all.len(), all.last().map_or(0, |it| it.number + 1));
+            all.reserve(PAGE);
+            all.extend(
+                self.state()
+                    .open
+                    .range(next..)
+                    .take(PAGE)
+                    .map(|(_, it)| it.clone()),
+            );
+            if all.len() < listed + PAGE {
+                return all;
+            }
+        }
     }
 
     pub(crate) fn register(&self, role: PeerRole, peer: PeerInfo) -> Registration {

@@ -4,7 +4,7 @@
 //! address that it knows, and tries its addresses in turn. So every node must know the member: the node that serves a connection
 //! gossips it, and all remember that after the entry has gone.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -80,10 +80,33 @@ impl Memory {
     }
 }
 
-#[derive(Debug)]
+/// The entries of this node.
+#[derive(Debug, Default)]
 struct Published {
-    connections: usize,
-    changed: Instant,
+    /// The connections of each, and when it was last published.
+    entries: BTreeMap<String, (usize, Instant)>,
+    /// Those without a connection.
+    unused: BTreeSet<(Instant, String)>,
+}
+
+impl Published {
+    fn set(&mut self, key: &str, connections: usize, changed: Instant) {
+        if let Some((0, since)) = self.entries.insert(key.to_owned(), (connections, changed)) {
+            self.unused.remove(&(since, key.to_owned()));
+        }
+        if connections == 0 {
+            self.unused.insert((changed, key.to_owned()));
+        }
+    }
+
+    fn pop_lingered(&mut self, now: Instant) -> Option<String> {
+        self.unused
+            .first()
+            .filter(|(since, _)| now.duration_since(*since) >= LINGER)?;
+        let (_, key) = self.unused.pop_first()?;
+        self.entries.remove(&key);
+        Some(key)
+    }
 }
 
 #[derive(Debug)]
@@ -91,7 +114,7 @@ pub(super) struct Affinities {
     gossip: Gossip,
     entries: watch::Receiver<Entries>,
     memory: Mutex<Memory>,
-    published: Mutex<BTreeMap<String, Published>>,
+    published: Mutex<Published>,
 }
 
 impl Affinities {
@@ -110,7 +133,7 @@ impl Affinities {
         memory
     }
 
-    fn published(&self) -> MutexGuard<'_, BTreeMap<String, Published>> {
+    fn published(&self) -> MutexGuard<'_, Published> {
         self.published
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
@@ -139,34 +162,31 @@ impl Affinities {
     /// Publishes an entry, until each of these further `connections` is released. Returns false at [`PUBLISHED_MAX`].
     pub(super) fn publish(&self, key: &str, affinity: &Affinity, connections: usize) -> bool {
         let mut published = self.published();
-        let before = published.get(key).map(|it| it.connections);
-        if before.is_none() && published.len() >= PUBLISHED_MAX {
+        let before = published
+            .entries
+            .get(key)
+            .map(|(connections, _)| *connections);
+        if before.is_none() && published.entries.len() >= PUBLISHED_MAX {
             return false;
         }
-        let entry = Published {
-            connections: before.unwrap_or(0) + connections,
-            changed: Instant::now(),
-        };
-        published.insert(key.to_owned(), entry);
+        published.set(key, before.unwrap_or(0) + connections, Instant::now());
         self.gossip.publish(TOPIC, key, Some(affinity.encode()));
         true
     }
 
     pub(super) fn release(&self, key: &str) {
-        if let Some(entry) = self.published().get_mut(key) {
-            entry.connections = entry.connections.saturating_sub(1);
+        let mut published = self.published();
+        if let Some(&(connections, changed)) = published.entries.get(key) {
+            published.set(key, connections.saturating_sub(1), changed);
         }
     }
 
     /// Withdraws the entries that have lingered.
     pub(super) fn sweep(&self) {
-        self.published().retain(|key, entry| {
-            let stays = entry.connections > 0 || entry.changed.elapsed() < LINGER;
-            if !stays {
-                self.gossip.publish(TOPIC, key, None);
-            }
-            stays
-        });
+        let (mut published, now) = (self.published(), Instant::now());
+        while let Some(key) = published.pop_lingered(now) {
+            self.gossip.publish(TOPIC, &key, None);
+        }
     }
 }
 
@@ -175,6 +195,20 @@ mod tests {
     use ferrymq_metadata::gossip::Entry;
 
     use super::*;
+
+    #[test]
+    fn only_an_entry_without_a_connection_is_withdrawn() {
+        let (mut published, start) = (Published::default(), Instant::now());
+        for (key, connections) in [("back", 0), ("back", 1), ("gone", 1), ("gone", 0)] {
+            published.set(key, connections, start);
+        }
+        assert_eq!(published.pop_lingered(start), None);
+        assert_eq!(
+            published.pop_lingered(start + LINGER).as_deref(),
+            Some("gone")
+        );
+        assert_eq!(published.pop_lingered(start + LINGER), None);
+    }
 
     #[test]
     fn the_last_member_of_a_connection_is_remembered_for_ten_minutes_after_its_entry_has_gone() {

@@ -185,7 +185,7 @@ impl Groups {
             let handle = self.local(&name)?;
             Some((
                 refuses_clients(host, &handle),
-                handle.sessions().entries().len(),
+                handle.sessions().count(),
                 name,
             ))
         });

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_channel::{Address, parse_connection_name};
@@ -10,6 +11,7 @@ use ferrymq_proto::v1::Move;
 use ferrymq_transport::Target;
 use ferrymq_types::{ClusterName, QueueManagerName, Timestamp};
 use prost::Message as _;
+use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout};
 use tracing::info;
 
@@ -58,21 +60,38 @@ struct Round<'a> {
 impl Balancer {
     pub(super) async fn round(
         &mut self,
-        replication: &Replication,
+        replication: &Arc<Replication>,
         handle: &QueueManagerHandle,
         cluster: &ClusterName,
     ) {
         // A queue manager that hangs must not stop the rounds of the others.
         let check = timeout(ROUND_INTERVAL, members::find_exclusive_input(handle));
         let handles_known = self.checks_handles && check.await.is_ok();
+        let (mut this, node, member, name) = (
+            std::mem::take(self),
+            replication.clone(),
+            handle.clone(),
+            cluster.clone(),
+        );
+        let review = move || (this.review(&node, &member, &name, handles_known), this);
+        if let Ok((counts, this)) = spawn_blocking(review).await {
+            *self = this;
+            self.publish(replication, handle, cluster, counts.into_iter());
+        }
+    }
+
+    /// Asks surplus instances to move, and returns the counts. It reads every session, so it must not run on a network thread.
+    fn review(
+        &mut self,
+        replication: &Replication,
+        handle: &QueueManagerHandle,
+        cluster: &ClusterName,
+        handles_known: bool,
+    ) -> Vec<(String, ApplicationCount)> {
         let (host, objects, now) = (replication.host(), handle.objects(), handle.clock().now());
         let mut applications = Vec::from_iter(members::instances(handle, now));
         applications.sort_by_key(|(_, instances)| Reverse(instances.len()));
         applications.truncate(APPLICATIONS_MAX);
-        let counts = applications.iter();
-        let counts = counts.map(|(name, instances)| (name.clone(), members::count(instances)));
-        self.publish(replication, handle, cluster, counts);
-
         let all = || applications.iter().flat_map(|(_, instances)| instances);
         let before = std::mem::take(&mut self.uneven);
         if all().any(Instance::is_movable) {
@@ -91,6 +110,10 @@ impl Balancer {
         }
         let mut states = all().filter_map(|instance| instance.state.as_ref());
         self.checks_handles = !self.uneven.is_empty() || states.any(MoveState::has_exclusive_input);
+        let counts = applications
+            .iter()
+            .map(|(name, instances)| (name.clone(), members::count(instances)));
+        counts.collect()
     }
 
     fn publish(

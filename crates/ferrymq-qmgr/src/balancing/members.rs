@@ -74,16 +74,21 @@ pub(super) async fn find_exclusive_input(handle: &QueueManagerHandle) {
     let Ok(Reply::OpenQueues(open)) = handle.connect().ask(Request::OpenQueues).await else {
         return;
     };
-    let exclusive: BTreeSet<u64> = open
-        .iter()
-        .filter(|(_, _, options)| options.input == Some(InputUse::Exclusive))
-        .map(|(connection, ..)| connection.0)
-        .collect();
-    for session in handle.sessions().entries() {
-        if let Some(movable) = session.mobility().movable() {
-            movable.set_exclusive_input(exclusive.contains(&session.status().id));
+    let handle = handle.clone();
+    let note = move || {
+        let exclusive: BTreeSet<u64> = open
+            .iter()
+            .filter(|(_, _, options)| options.input == Some(InputUse::Exclusive))
+            .map(|(connection, ..)| connection.0)
+            .collect();
+        for session in handle.sessions().entries() {
+            if let Some(movable) = session.mobility().movable() {
+                movable.set_exclusive_input(exclusive.contains(&session.status().id));
+            }
         }
-    }
+    };
+    // A failure means that the node stops.
+    drop(tokio::task::spawn_blocking(note).await);
 }
 
 /// Whether this node's member is suspended or short of disk space, or the node was removed.

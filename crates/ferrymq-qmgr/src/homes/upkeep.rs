@@ -5,18 +5,18 @@ use std::time::Duration;
 use ferrymq_engine::{Failure, HomeUse, InputUse, Reply, Request};
 use ferrymq_objects::{DefaultInputUse, Queue};
 use ferrymq_types::{Home, HomeChange, HomeKey, HomeState};
+use tokio::task::coop::consume_budget;
+use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tracing::debug;
 
 use super::Homes;
-use super::uses::local_uses;
+use super::uses::{PAGE, local_uses};
+use crate::engine_thread::handle::stopping;
 use crate::home_view::HomeView;
 
 /// Until its home is removed, an unused name depends on that member being up.
 const INTERVAL: Duration = Duration::from_secs(15);
-
-/// Names that the engine looks up in one step.
-const PAGE: usize = 1024;
 
 /// Runs until it is dropped.
 pub(crate) async fn run(homes: Homes) {
@@ -37,6 +37,7 @@ async fn claim_open_queues(homes: &Homes) {
         return;
     };
     for (_, queue, options) in open {
+        consume_budget().await;
         if options.input == Some(InputUse::Exclusive)
             && homes.handle.objects().has_input_home(&queue)
         {
@@ -54,16 +55,22 @@ pub(crate) async fn sweep(homes: &Homes, settled: u64) -> Result<(), Failure> {
         let Some(view) = homes.handle.homes().view() else {
             break;
         };
-        let mut own: Vec<(HomeKey, &Home)> = Vec::new();
-        for (key, home) in view.table().iter() {
-            let is_active = *home.state() == HomeState::Active;
-            let is_due = home.revision() <= if is_active { settled } else { index };
-            if is_due && home.member() == homes.handle.name() && home.successor().is_none() {
-                own.push((key, home));
+        let (table, me) = (view.table().clone(), homes.handle.name().clone());
+        let list = move || {
+            let mut own = Vec::new();
+            for (key, home) in table.iter() {
+                let is_active = *home.state() == HomeState::Active;
+                let is_due = home.revision() <= if is_active { settled } else { index };
+                if is_due && *home.member() == me && home.successor().is_none() {
+                    own.push((key, home.clone()));
+                }
             }
-        }
+            Vec::from_iter(own.chunks(PAGE).map(<[_]>::to_vec))
+        };
+        let pages: Vec<Vec<(HomeKey, Home)>> =
+            spawn_blocking(list).await.map_err(|_| stopping())?;
         let mut changes = Vec::new();
-        for page in own.chunks(PAGE) {
+        for page in pages {
             let keys: Vec<HomeKey> = page.iter().map(|(key, _)| key.clone()).collect();
             let uses = local_uses(&homes.handle, keys).await?;
             for ((key, home), found) in page.iter().zip(uses) {

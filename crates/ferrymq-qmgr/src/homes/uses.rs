@@ -58,6 +58,9 @@ impl AskUse {
     }
 }
 
+/// Names that a periodic task has the engine look up in one step.
+pub(crate) const PAGE: usize = 500;
+
 /// The holds are read first: the engine knows the use behind one that has ended by then. They count only on the home, because
 /// elsewhere they are rivals that wait for it.
 pub(crate) async fn local_uses(
