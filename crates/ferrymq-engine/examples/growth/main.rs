@@ -2,6 +2,7 @@
 //! `cargo xtask bench --only growth` prints it, and the test fails on a step that grows.
 #![allow(clippy::print_stdout, reason = "it prints its findings")]
 
+mod presence;
 mod rig;
 mod script;
 mod tasks;
@@ -26,18 +27,18 @@ const SIZE: u64 = 1_000;
 /// For each row and dimension, the cost at [`SIZE`] and at ten times that.
 type Table = BTreeMap<String, [[Cost; 2]; DIMENSIONS.len()]>;
 
-/// Keeps the most entries and the least time of the rounds.
+/// Keeps the most entries and the least time of the rounds. The sizes take turns, because the speed of a machine varies.
 fn measure(rounds: u32) -> Table {
     let mut table = Table::new();
     for (column, dimension) in DIMENSIONS.into_iter().enumerate() {
-        for (side, size) in [SIZE, SIZE * 10].into_iter().enumerate() {
-            let mut rig = Rig::filled(dimension, size);
-            for round in 0..rounds {
-                script::round(&mut rig);
+        let mut rigs = [SIZE, SIZE * 10].map(|size| Rig::filled(dimension, size));
+        for _ in 0..rounds {
+            for (side, rig) in rigs.iter_mut().enumerate() {
+                script::round(rig, rounds > 1);
                 for (row, cost) in std::mem::take(&mut rig.costs) {
                     let kept = &mut table.entry(row).or_default()[column][side];
                     kept.entries = kept.entries.max(cost.entries);
-                    if round == 0 || cost.time < kept.time {
+                    if kept.time.is_zero() || cost.time < kept.time {
                         kept.time = cost.time;
                     }
                 }
@@ -55,16 +56,12 @@ fn time_ratio([small, large]: &[Cost; 2]) -> f64 {
     large.time.as_nanos().max(1) as f64 / small.time.as_nanos().max(1) as f64
 }
 
-fn violations(table: &Table) -> Vec<String> {
+fn violations(table: &Table, ratio: fn(&[Cost; 2]) -> f64) -> Vec<String> {
     let mut found = Vec::new();
     for (row, costs) in table {
-        let ratio_max = if row == script::ALTER_QMGR { 10.0 } else { 1.5 };
         for (dimension, costs) in DIMENSIONS.into_iter().zip(costs) {
-            if work_ratio(costs) > ratio_max {
-                found.push(format!(
-                    "{row} grows with {dimension:?}: {:?}",
-                    costs.map(|it| it.entries)
-                ));
+            if ratio(costs) > 1.5 {
+                found.push(format!("{row} grows with {dimension:?}: {costs:?}"));
             }
         }
     }
@@ -85,7 +82,7 @@ fn print(table: &Table) {
     }
 }
 
-fn check(rounds: u32) {
+fn check(rounds: u32) -> Table {
     let table = measure(rounds);
     println!(
         "The engine's largest step at {} against {SIZE}: ratio of entries / ratio of time (target <=1.5)",
@@ -95,12 +92,15 @@ fn check(rounds: u32) {
     println!("\nThe same for the requests of the runtime's periodic tasks");
     print(&tasks::rows(&table));
     tasks::print_own_work();
-    let violations = violations(&table);
+    let violations = violations(&table, work_ratio);
     assert!(violations.is_empty(), "{violations:#?}");
+    table
 }
 
 fn main() {
-    check(15);
+    let slow = violations(&check(15), time_ratio);
+    println!("\nRatios of time above the target: {}", slow.len());
+    slow.iter().for_each(|line| println!("{line}"));
 }
 
 #[cfg(test)]
@@ -116,7 +116,7 @@ mod tests {
     fn every_request_has_a_row() {
         let mut rig = Rig::filled(Messages, 10);
         // The benchmark repeats the script.
-        (0..15).for_each(|_| script::round(&mut rig));
+        (0..15).for_each(|_| script::round(&mut rig, true));
         for (kind, source) in [
             ("Request", include_str!("../../src/api/request.rs")),
             ("ClientRequest", include_str!("../../src/api/client.rs")),

@@ -13,7 +13,7 @@ use ferrymq_engine::{
     Reply, Request, RequestId, Source, TopicName, count_work,
 };
 use ferrymq_objects::{
-    Action, Attributes, Command, Definitions, HomeTable, LocalQueue, ObjectKind, Queue,
+    Action, Attributes, Command, Definitions, HomeTable, KeptKind, LocalQueue, ObjectKind, Queue,
     QueueManager, Usage,
 };
 use ferrymq_selector::Selector;
@@ -35,7 +35,7 @@ pub(crate) enum Dimension {
     Consumers,
     /// Consumers of `AWAITED` that each wait for another property value.
     Selectors,
-    /// Durable, each with its own topic, home and managed queue.
+    /// Durable, each with its own topic, home and managed queue; and half as many that commands define.
     Subscriptions,
     /// Half as many of each kind: dynamic, with a message and a consumer, and with a dead letter.
     Queues,
@@ -199,6 +199,7 @@ pub(crate) struct Rig {
     homes: HomeTable,
     pub(crate) connection: ConnectionId,
     pub(crate) now: Timestamp,
+    pub(crate) is_timed: bool,
     last_number: u64,
     /// By row, since they were last taken.
     pub(crate) costs: BTreeMap<String, Cost>,
@@ -234,6 +235,7 @@ impl Rig {
             homes: HomeTable::default(),
             connection: ConnectionId(0),
             now: START,
+            is_timed: false,
             last_number: size + 100,
             costs: BTreeMap::new(),
         };
@@ -264,6 +266,9 @@ impl Rig {
             .apply(index, &command)
             .expect("a valid command");
         self.step(row, Input::DefinitionsChanged(self.definitions()));
+        while self.engine.is_adopting_definitions() {
+            self.step(row, Input::Ticked);
+        }
     }
 
     pub(crate) fn add_home(&mut self, key: HomeKey) {
@@ -286,6 +291,15 @@ impl Rig {
         }
     }
 
+    /// Runs all ticks of a period.
+    pub(crate) fn run_for(&mut self, row: &str, period: Duration) {
+        let end = self.now.saturating_add(period);
+        while let Some(at) = self.engine.next_tick().filter(|at| *at <= end) {
+            self.now = self.now.max(at);
+            self.step(row, Input::Ticked);
+        }
+    }
+
     fn add(&mut self, dimension: Dimension, number: u64) {
         if dimension != Dimension::Messages {
             self.connect();
@@ -301,6 +315,16 @@ impl Rig {
             Dimension::Subscriptions => {
                 self.client(durable(&format!("s{number}")));
                 self.add_home(HomeKey::Subscription(format!("s{number}")));
+                if number.is_multiple_of(2) {
+                    let (kind, name) = (
+                        ObjectKind::Kept(KeptKind::Subscription),
+                        format!("D{number}"),
+                    );
+                    self.apply(
+                        "Input::DefinitionsChanged",
+                        define(kind, &name, &[("TOPICSTR", &name), ("DEST", "SMALL")]),
+                    );
+                }
             }
             Dimension::Queues => {
                 let queue = format!("Q.{number}");
@@ -344,7 +368,11 @@ impl Rig {
             self.engine.step(self.now, input, &mut effects);
             self.engine.next_tick()
         });
-        let time = started.elapsed();
+        let time = if self.is_timed {
+            started.elapsed()
+        } else {
+            Duration::ZERO
+        };
         let cost = self.costs.entry(row.to_owned()).or_default();
         (cost.entries, cost.time) = (cost.entries.max(entries), cost.time.max(time));
         effects

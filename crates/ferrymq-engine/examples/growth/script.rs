@@ -19,14 +19,12 @@ use crate::rig::{
     CHANNEL, MODEL, Rig, attributes, define, durable, message, name, selector, topic,
 };
 
-/// The row of a change that every queue must follow before the next request.
-pub(crate) const ALTER_QMGR: &str = "Input::DefinitionsChanged (ALTER QMGR)";
-
 const PARTNER: QueueManagerId = QueueManagerId::new([2; 16]);
 const ABSENT: MessageId = MessageId::new([9; 24]);
 
-pub(crate) fn round(rig: &mut Rig) {
-    let parts: [fn(&mut Rig); 13] = [
+/// With `warm_up`, each part first runs untimed: the listings of a large engine empty the processor's caches.
+pub(crate) fn round(rig: &mut Rig, warm_up: bool) {
+    let parts: [fn(&mut Rig); 15] = [
         messaging,
         units,
         queues,
@@ -38,16 +36,26 @@ pub(crate) fn round(rig: &mut Rig) {
         sender,
         receiver,
         members,
+        crate::presence::exchange,
         definitions,
+        inherited_definitions,
         events,
     ];
     for part in parts {
-        rig.connect();
-        part(rig);
-        rig.client(Client::Closing);
-        let connection = rig.connection;
-        rig.input(Input::Disconnected { connection });
+        if warm_up {
+            run(rig, part, false);
+        }
+        run(rig, part, true);
     }
+}
+
+fn run(rig: &mut Rig, part: fn(&mut Rig), is_timed: bool) {
+    rig.is_timed = is_timed;
+    rig.connect();
+    part(rig);
+    rig.client(Client::Closing);
+    let connection = rig.connection;
+    rig.input(Input::Disconnected { connection });
 }
 
 fn who() -> String {
@@ -526,7 +534,6 @@ fn members(rig: &mut Rig) {
     rig.add_home(HomeKey::Input(name("AWAITED")));
     let general = [
         Client::WatchPresence(None),
-        Client::SetPresence(member(), None),
         Client::SetDeleted([name("GONE")].into()),
         Client::HomeUse(keys),
         Client::RenameHiddenQueues,
@@ -582,10 +589,32 @@ fn definitions(rig: &mut Rig) {
     ] {
         rig.apply("Input::DefinitionsChanged", action);
     }
+}
+
+fn inherited_definitions(rig: &mut Rig) {
+    let new = format!("{}", 1_000_000 + rig.number());
     let attributes = [("DESCR", AttributeValue::text(&new))]
         .into_iter()
         .collect();
-    rig.apply(ALTER_QMGR, Action::AlterQueueManager { attributes });
+    let topic = ObjectKind::Kept(KeptKind::Topic);
+    for (object, action) in [
+        ("QMGR", Action::AlterQueueManager { attributes }),
+        (
+            "REDELIVERY",
+            define(ObjectKind::Redelivery, ">", &[("DLQEXPIRY", &new)]),
+        ),
+        (
+            "DLQRULE",
+            define(ObjectKind::DeadLetterRule, "RULE", &[("ORIGQ", &new)]),
+        ),
+        (
+            "TOPIC",
+            define(topic, &new, &[("TOPICSTR", &new), ("CLUSTER", "C")]),
+        ),
+    ] {
+        rig.apply(&format!("Input::DefinitionsChanged ({object})"), action);
+        rig.tick();
+    }
 }
 
 fn events(rig: &mut Rig) {

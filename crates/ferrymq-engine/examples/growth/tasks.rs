@@ -4,9 +4,9 @@ use crate::Table;
 use crate::rig::Dimension::{self, Connections, Consumers, Queues, Selectors, Subscriptions};
 
 /// The function with the timer, the inputs that a round gives the engine, and the dimensions that a round passes over by itself.
-/// That work is outside the engine's thread, and is not counted.
+/// That work is not counted. It must run on a blocking thread or yield between pages, and hold no lock for longer than a page.
 const TASKS: &[(&str, &[&str], &[Dimension])] = &[
-    ("amqp/group::announce", &[], &[Connections]),
+    ("amqp/group::announce", &[], &[]),
     ("amqp/group::draining", &["ClientRequest::HomeUse"], &[]),
     (
         "balancing::run",
@@ -95,7 +95,9 @@ pub(crate) fn rows(inputs: &Table) -> Table {
 }
 
 pub(crate) fn print_own_work() {
-    println!("\nNot measured: the dimensions that a task passes over outside the engine");
+    println!(
+        "\nNot measured: the dimensions that a task passes over in pages, or on a background thread"
+    );
     for (task, _, dimensions) in TASKS.iter().filter(|it| !it.2.is_empty()) {
         println!("{task:48}{dimensions:?}");
     }
@@ -127,7 +129,7 @@ mod tests {
         services/placement/create::wait_until services/placement/hand_over::hand_over
         services/placement/leftovers::final_depth services/placement/moves::wait_settled
         services/placement/survey::layout services/placement::pause services/replication::until_serving
-        store_format::follow_command_version subscriptions/joining::run subscriptions/merge::wait_for_turn
+        sessions::dismiss store_format::follow_command_version subscriptions/joining::run subscriptions/merge::wait_for_turn
         subscriptions/promises::withdraw_from subscriptions/transfer::disconnect_users";
 
     fn has_timer(function: &str) -> bool {
