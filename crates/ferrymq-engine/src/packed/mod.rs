@@ -6,6 +6,7 @@
 //! - An operation changes one page, or splits it. No result depends on which items are packed.
 
 mod columns;
+mod finder;
 mod page;
 mod pages;
 #[cfg(test)]
@@ -96,8 +97,21 @@ impl<K: Columns + Ord, V: Columns> Packed<K, V> {
 
     /// The items from a bound on, in order.
     pub(crate) fn range(&self, from: Bound<K>) -> impl Iterator<Item = (K, V)> {
-        let mut packed = self.pages.as_ref().map(|pages| pages.range(from));
-        std::iter::from_fn(move || packed.as_mut()?.next()).chain(self.tail.range(from).map(copied))
+        self.range_of(from, |value| *value)
+    }
+
+    /// As [`Self::range`], but unpacks only `P`, which must be the first columns of a value. `part` takes it from one that is not packed.
+    pub(crate) fn range_of<P: Columns>(
+        &self,
+        from: Bound<K>,
+        part: impl Fn(&V) -> P,
+    ) -> impl Iterator<Item = (K, P)> {
+        let mut packed = self.pages.as_ref().map(|pages| pages.range::<P>(from));
+        let tail = self
+            .tail
+            .range(from)
+            .map(move |(key, value)| (key, part(value)));
+        std::iter::from_fn(move || packed.as_mut()?.next()).chain(tail)
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (K, V)> {
@@ -142,7 +156,8 @@ impl<K: Columns + Ord, V: Columns> Packed<K, V> {
 impl<K: Columns + Ord> Packed<K, ()> {
     /// Sorts the keys in packed runs, and merges those. One list of all would take more memory than a node that was full has at its restart.
     pub(crate) fn from_unsorted(mut keys: impl Iterator<Item = K>) -> Self {
-        let batch_keys = SIZES.get().page.pow(2);
+        let page_keys = SIZES.get().page;
+        let batch_keys = page_keys.pow(2);
         let (mut runs, mut run) = (Vec::new(), Self::default());
         let mut batch = Vec::new();
         loop {
@@ -150,16 +165,25 @@ impl<K: Columns + Ord> Packed<K, ()> {
             batch.clear();
             keys.by_ref()
                 .take(batch_keys)
-                .for_each(|key| batch.push(key));
+                .for_each(|key| batch.push((key, ())));
             batch.sort_unstable();
             let Some(&first) = batch.first() else {
                 break;
             };
-            if previous > Some(first) {
+            if previous >= Some(first) {
                 runs.push(std::mem::take(&mut run));
             }
-            for key in &batch {
-                run.insert(*key, ());
+            if batch.len() == batch_keys {
+                batch.dedup();
+                for page in batch.chunks(page_keys) {
+                    run.pages.get_or_insert_default().push(page);
+                }
+            } else {
+                // Only the last batch is short, so no page follows the tail.
+                for (key, ()) in &batch {
+                    run.insert(*key, ());
+                }
+                break;
             }
         }
         if runs.is_empty() {

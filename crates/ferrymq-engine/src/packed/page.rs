@@ -157,7 +157,7 @@ pub(crate) struct Row<'a> {
 }
 
 impl Row<'_> {
-    #[inline]
+    #[inline(always)]
     pub(crate) fn take(&mut self) -> u64 {
         let frame = self.frames.next().expect("a row is read as it was written");
         if frame.bits == 0 {
@@ -189,6 +189,9 @@ fn encode(frames: &[Frame], row: &[u64], out: &mut [u8]) {
     let (words, _) = out.as_chunks_mut::<8>();
     let (mut at, mut word, mut used) = (0, 0_u64, 0);
     for (frame, number) in frames.iter().zip(row) {
+        if frame.bits == 0 {
+            continue;
+        }
         let distance = number - frame.base;
         word |= distance << used;
         used += frame.bits;

@@ -1,11 +1,11 @@
 //! The packed part of a map: finds the page and the row of a key.
 
-use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
 use std::ops::Bound;
 
 use super::Columns;
+use super::finder::Finder;
 use super::page::Page;
 use crate::work::{counted, touch};
 
@@ -18,6 +18,7 @@ pub(super) struct Pages<K, V> {
     len: usize,
     /// Spares each insertion an allocation.
     row: Vec<u64>,
+    finder: Finder,
     values: PhantomData<V>,
 }
 
@@ -28,6 +29,7 @@ impl<K, V> Default for Pages<K, V> {
             last_bound: None,
             len: 0,
             row: Vec::new(),
+            finder: Finder::default(),
             values: PhantomData,
         }
     }
@@ -46,7 +48,7 @@ impl<K: Columns + Ord, V: Columns> Pages<K, V> {
     pub(super) fn get(&self, key: K) -> Option<V> {
         touch(1);
         let (_, page) = self.by_bound.range(key..).next()?;
-        let (_, value) = item::<K, V>(page, search(page, key).ok()?);
+        let (_, value) = item::<K, V>(page, self.finder.search(page, key).ok()?);
         Some(value)
     }
 
@@ -59,15 +61,19 @@ impl<K: Columns + Ord, V: Columns> Pages<K, V> {
         let own = self.by_bound.range(key..).take(1);
         let mut pages = own.chain(self.by_bound.range(..key).rev());
         pages.find_map(|(_, page)| {
-            let at = start(page, Bound::Excluded(key)).checked_sub(1)?;
+            let at = self
+                .finder
+                .start(page, Bound::Excluded(key))
+                .checked_sub(1)?;
             Some(item(page, at))
         })
     }
 
-    pub(super) fn range(&self, from: Bound<K>) -> impl Iterator<Item = (K, V)> {
+    /// `P` is `V`, or its first columns.
+    pub(super) fn range<P: Columns>(&self, from: Bound<K>) -> impl Iterator<Item = (K, P)> {
         let pages = self.by_bound.range((from, Bound::Unbounded));
         pages.flat_map(move |(_, page)| {
-            counted(start(page, from)..page.len()).map(|at| item(page, at))
+            counted(self.finder.start(page, from)..page.len()).map(|at| item(page, at))
         })
     }
 
@@ -98,7 +104,7 @@ impl<K: Columns + Ord, V: Columns> Pages<K, V> {
         touch(1);
         let found = self.by_bound.range_mut(key..).next();
         let (_, page) = found.expect("the key is covered");
-        let found = search(page, key);
+        let found = self.finder.search(page, key);
         match found {
             Ok(at) => page.remove(at),
             Err(_) => self.len = self.len.saturating_add(1),
@@ -116,7 +122,7 @@ impl<K: Columns + Ord, V: Columns> Pages<K, V> {
     pub(super) fn remove(&mut self, key: K) -> Option<V> {
         touch(1);
         let (&bound, page) = self.by_bound.range_mut(key..).next()?;
-        let at = search(page, key).ok()?;
+        let at = self.finder.search(page, key).ok()?;
         let (_, value) = item::<K, V>(page, at);
         if page.len() == 1 {
             self.by_bound.remove(&bound);
@@ -149,27 +155,4 @@ fn write<K: Columns, V: Columns>((key, value): &(K, V), row: &mut Vec<u64>) {
 fn item<K: Columns, V: Columns>(page: &Page, at: usize) -> (K, V) {
     let mut row = page.row(at);
     (K::read(&mut row), V::read(&mut row))
-}
-
-/// The first row from a bound on.
-fn start<K: Columns + Ord>(page: &Page, from: Bound<K>) -> usize {
-    match from {
-        Bound::Included(key) => search(page, key).unwrap_or_else(|at| at),
-        Bound::Excluded(key) => search(page, key).map_or_else(|at| at, |at| at.saturating_add(1)),
-        Bound::Unbounded => 0,
-    }
-}
-
-/// The row of a key, or the one where it would be. It tries the first row first, which most gets take.
-fn search<K: Columns + Ord>(page: &Page, key: K) -> Result<usize, usize> {
-    let (mut low, mut high, mut at) = (0, page.len(), 0);
-    while low < high {
-        match K::read(&mut page.row(at)).cmp(&key) {
-            Ordering::Less => low = at.saturating_add(1),
-            Ordering::Equal => return Ok(at),
-            Ordering::Greater => high = at,
-        }
-        at = low.midpoint(high);
-    }
-    Err(low)
 }

@@ -32,6 +32,13 @@ struct Resting {
     marks: u8,
 }
 
+/// The first columns of a [`Resting`].
+#[derive(Debug, Clone, Copy)]
+struct Ids {
+    message_id: MessageId,
+    correlation: u32,
+}
+
 /// It is persistent.
 const PERSISTENT: u8 = 1;
 
@@ -124,17 +131,25 @@ impl RestingMessages {
 
     /// Files all messages by their ids: at once that is several times cheaper than one by one, where ids are random.
     pub(super) fn file_all(&mut self) {
-        self.by_message_id =
-            self.file_by(|it| hash_id(it.message_id.as_bytes()), |it| it.message_id);
-        self.by_correlation = self.file_by(|it| it.correlation, |it| it.correlation);
+        let mut has_correlations = !self.aliases.is_empty();
+        let message_id = |ids: Ids| {
+            has_correlations |= ids.correlation != 0;
+            hash_id(ids.message_id.as_bytes())
+        };
+        self.by_message_id = self.file_by(message_id, |it| it.message_id);
+        if has_correlations {
+            self.by_correlation = self.file_by(|it| it.correlation, |it| it.correlation);
+        }
     }
 
     fn file_by(
         &self,
-        hash: impl Fn(&Resting) -> u32,
+        mut hash: impl FnMut(Ids) -> u32,
         alias: impl Fn(&IdAliases) -> u32,
     ) -> Packed<Filed, ()> {
-        let own = self.behind(None).map(|(key, it)| file(hash(&it), key));
+        let own = self
+            .behind(None, Resting::ids)
+            .map(|(key, it)| file(hash(it), key));
         let aliased = self
             .aliases
             .iter()
@@ -346,16 +361,20 @@ impl RestingMessages {
 
     /// The places behind `after`, in the order of delivery.
     fn keys(&self, after: Option<Key>) -> impl Iterator<Item = Key> {
-        self.behind(after).map(|(key, _)| key)
+        self.behind(after, |_| ()).map(|(key, ())| key)
     }
 
     /// The messages behind `from`, in the order of delivery, with the bytes of each.
     pub(super) fn upcoming(&self, from: Key) -> impl Iterator<Item = (Key, u32)> {
-        self.behind(Some(from))
+        self.behind(Some(from), |resting| *resting)
             .map(|(key, resting)| (key, resting.length))
     }
 
-    fn behind(&self, after: Option<Key>) -> impl Iterator<Item = (Key, Resting)> {
+    fn behind<P: Columns>(
+        &self,
+        after: Option<Key>,
+        part: impl Fn(&Resting) -> P + Copy,
+    ) -> impl Iterator<Item = (Key, P)> {
         let first = after.map_or(0, |key| key.rank);
         self.ranks
             .iter()
@@ -367,7 +386,7 @@ impl RestingMessages {
                     Some(key) if key.rank == rank => Bound::Excluded(key.sequence),
                     Some(_) | None => Bound::Unbounded,
                 };
-                map.range(from)
+                map.range_of(from, part)
                     .map(move |(sequence, resting)| (Key { rank, sequence }, resting))
             })
     }
@@ -437,6 +456,13 @@ impl RestingMessages {
 }
 
 impl Resting {
+    const fn ids(&self) -> Ids {
+        Ids {
+            message_id: self.message_id,
+            correlation: self.correlation,
+        }
+    }
+
     fn put_time(&self) -> Timestamp {
         let [high, middle, low] = self.put_time.map(u64::from);
         Timestamp::from_millis((high << 32) | (middle << 16) | low)
@@ -452,7 +478,7 @@ fn short_time(time: Timestamp) -> [u16; 3] {
     ]
 }
 
-impl Columns for Resting {
+impl Columns for Ids {
     #[inline]
     fn write(&self, row: &mut Vec<u64>) {
         // Generated ids count up in their last bytes.
@@ -461,12 +487,7 @@ impl Columns for Resting {
             u64::from_be_bytes(id[0]),
             u64::from_be_bytes(id[1]),
             u64::from_be_bytes(id[2]),
-            self.position.get(),
-            self.length.into(),
             self.correlation.into(),
-            self.put_time().as_millis(),
-            self.priority.get().into(),
-            self.marks.into(),
         ]);
     }
 
@@ -478,9 +499,32 @@ impl Columns for Resting {
         }
         Self {
             message_id: MessageId::new(id),
+            correlation: row.take_as(),
+        }
+    }
+}
+
+impl Columns for Resting {
+    #[inline]
+    fn write(&self, row: &mut Vec<u64>) {
+        self.ids().write(row);
+        row.extend([
+            self.position.get(),
+            self.length.into(),
+            self.put_time().as_millis(),
+            self.priority.get().into(),
+            self.marks.into(),
+        ]);
+    }
+
+    #[inline]
+    fn read(row: &mut Row<'_>) -> Self {
+        let ids = Ids::read(row);
+        Self {
+            message_id: ids.message_id,
+            correlation: ids.correlation,
             position: Position::new(row.take()),
             length: row.take_as(),
-            correlation: row.take_as(),
             put_time: short_time(Timestamp::read(row)),
             priority: Priority::new(row.take_as()).expect("a priority was written"),
             marks: row.take_as(),

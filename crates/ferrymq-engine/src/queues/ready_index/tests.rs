@@ -115,3 +115,11 @@ fn every_field_survives_packing() {
     }
     assert_eq!(bytes(&index), 0);
 }
+
+#[test]
+fn messages_without_correlation_ids_are_filed_in_one_pass() {
+    let mut index = filled(900, native);
+    let ((), work) = count_work(|| index.file_all());
+    assert!(work < 1_000, "{work}");
+    assert_eq!(index.by_message_id.len(), 900);
+}
