@@ -567,6 +567,11 @@ impl QueueState {
         }
     }
 
+    /// Takes over the available messages of a former `ORDERKEY`.
+    pub(super) fn add_unkeyed(&mut self, messages: RestingMessages) {
+        self.resting.merge(messages);
+    }
+
     /// Builds the order anew, after `MSGDLVSQ` changed.
     pub(crate) fn reorder(&mut self) {
         let mut before = std::mem::take(&mut self.resting);

@@ -431,6 +431,16 @@ impl RestingMessages {
             .min()
     }
 
+    /// Adds all messages of another index in the same order of delivery. It moves those of the smaller one.
+    pub(super) fn merge(&mut self, mut other: Self) {
+        if other.len() > self.len() {
+            std::mem::swap(self, &mut other);
+        }
+        for (key, resting) in other.behind(None, |resting| *resting) {
+            self.insert(key, &other.whole(key.sequence, &resting));
+        }
+    }
+
     /// All messages, out of here.
     pub(crate) fn drain(&mut self) -> impl Iterator<Item = (Sequence, Entry)> {
         let all = std::mem::take(self);

@@ -1,6 +1,6 @@
 //! Reads the keys of the messages that are on a queue when its `ORDERKEY` changes. Gets wait until that is done.
 
-use std::ops::Bound::{Excluded, Unbounded};
+use std::ops::Bound::Excluded;
 
 use ferrymq_types::{MessageDescriptor, MessageRow, ObjectId, Sequence};
 
@@ -46,12 +46,11 @@ impl Queues {
         };
         let new = q.order_key().map(|_| Box::default());
         if let Some(mut old) = std::mem::replace(&mut q.keys, new) {
-            for (sequence, entry) in old.ready_mut().drain() {
-                q.recover(sequence, &entry);
-            }
-            q.recovered();
+            q.add_unkeyed(std::mem::take(old.ready_mut()));
         }
-        if let Some((last, _)) = q.entries(Unbounded).last() {
+        let end = Sequence::new(u64::MAX);
+        let held = q.unavailable().last_before(end).map(|(last, _)| last);
+        if let Some(last) = q.available_up_to(end).max(held) {
             let scan = self.key_work.scans.entry(queue).or_default();
             scan.after = if q.keys.is_some() {
                 Sequence::ZERO

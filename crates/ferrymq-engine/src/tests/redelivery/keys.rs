@@ -501,3 +501,19 @@ fn groups_for_several_consumers_without_an_order_key_are_reported_once() {
         assert_eq!(w.engine.next_unordered_queue(), expected);
     }
 }
+
+#[test]
+fn changing_the_order_key_of_a_deep_queue_is_a_short_step() {
+    for (before, after) in [("", "*"), ("*", ""), ("*", "JMSXGroupID")] {
+        let [small, large] = [300, 900].map(|depth| {
+            let mut w = World::new();
+            w.is_checked = false;
+            order_by(&mut w, "A", before);
+            for _ in 0..depth {
+                w.put(keyed("A", "a"));
+            }
+            crate::work::count_work(|| order_by(&mut w, "A", after)).1
+        });
+        assert!(large <= small, "{before} to {after}: {small} and {large}");
+    }
+}
