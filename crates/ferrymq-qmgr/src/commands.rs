@@ -11,6 +11,7 @@ mod leaving;
 mod managed_queues;
 pub(crate) mod members;
 mod moving;
+pub(crate) mod order_keys;
 mod own_address;
 mod proposal;
 mod reach;
@@ -395,6 +396,9 @@ impl Executor<'_> {
             return Answer::failed(ReasonCode::NOT_AUTHORIZED, self.name().as_str());
         }
         if joins && let Some(answer) = Box::pin(self.refusal_to_leave(&action)).await {
+            return answer;
+        }
+        if let Some(answer) = Box::pin(self.refusal_of_order_key(&action)).await {
             return answer;
         }
         if let Some(answer) = self.change_dynamic(&action).await {

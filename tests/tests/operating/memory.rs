@@ -210,6 +210,10 @@ async fn at_its_limit_a_node_refuses_applications_and_holds_channels_back() {
     let percent = || metric(metrics, "memory_used_bytes") / f64::from(256 * MIB) * 100.0;
     until("the channel fills the node", async || percent() > 75.0).await;
 
+    let alter = "ALTER QLOCAL(FILL) ORDERKEY('k')";
+    let refused = nodes.run(2, &["mqsc", "-e", alter]);
+    assert!(text(&refused.stdout).contains("FMQ9770E"), "{refused:?}");
+
     // A repeated put, administration, and an application that forwards its messages still work.
     let repeated = client.put(with_token).await.unwrap();
     assert_eq!(repeated.message_id, first.message_id);

@@ -202,6 +202,10 @@ pub(super) struct Others<'a> {
 }
 
 impl Others<'_> {
+    pub(super) fn into_names(self) -> Vec<QueueManagerName> {
+        self.names
+    }
+
     /// Runs a step on all of them. The answer names the first that fails with another reason than `tolerated`.
     pub(super) async fn run(
         &self,

@@ -110,6 +110,7 @@ impl Executor<'_> {
         let objects = self.objects();
         let disturbs = |d: &Definition<'_>| {
             in_use::needed(&objects, &d.action).is_some()
+                || super::order_keys::new_key(&objects, &d.action).is_some()
                 || super::topics::moved_topic(&objects, &d.action).is_some()
         };
         if definitions.len() < 2

@@ -1,8 +1,9 @@
 //! Keeps a node inside its memory limit.
 //!
 //! [`Sizes`] bounds the caches. The rest grows with the load, so the node measures its use and stops new messages in steps, by
-//! [`Pressure`]. Gets, commits and administration are never refused.
+//! [`Pressure`]. Gets, commits and administration are never refused, except a new `ORDERKEY` whose index would not fit.
 
+mod key_indexes;
 pub(crate) mod requests;
 mod room;
 mod sizes;
@@ -89,6 +90,7 @@ pub(crate) struct Memory {
     read: AtomicU64,
     /// In KiB.
     uploads: Arc<Semaphore>,
+    key_indexes: key_indexes::KeyIndexes,
     refused_puts: AtomicU64,
     /// A message was refused or held back since the last look of [`watch`].
     has_stopped_message: AtomicBool,
@@ -110,6 +112,7 @@ impl Memory {
             uncommitted: 0.into(),
             read: 0.into(),
             uploads: Arc::new(Semaphore::new(uploads as usize)),
+            key_indexes: key_indexes::KeyIndexes::default(),
             refused_puts: 0.into(),
             has_stopped_message: false.into(),
             is_short: false.into(),
@@ -297,6 +300,7 @@ mod tests {
             uncommitted: 0.into(),
             read: 0.into(),
             uploads: Arc::new(Semaphore::new(1024)),
+            key_indexes: key_indexes::KeyIndexes::default(),
             refused_puts: 0.into(),
             has_stopped_message: false.into(),
             is_short: false.into(),

@@ -11,6 +11,7 @@ use tokio::time::timeout;
 use tonic::{Request, Response, Status, Streaming};
 
 use crate::backup::{self, BackupResults};
+use crate::commands::order_keys::ReserveKeyIndex;
 use crate::commands::{CommandServer, members};
 use crate::dynamic_queues::FindDynamic;
 use crate::engine_thread::handle::{stopping, unexpected};
@@ -82,6 +83,13 @@ async fn answer(
         FindPut::KIND => serve(body, |call: FindPut| call.answer(&local.handle)).await,
         PauseCall::KIND => serve(body, |call: PauseCall| call.answer(&local.handle)).await,
         AskUse::KIND => serve(body, |call: AskUse| call.answer(&local.handle)).await,
+        ReserveKeyIndex::KIND => {
+            let memory = server.host().memory();
+            serve(body, |call: ReserveKeyIndex| {
+                call.answer(&local.handle, memory)
+            })
+            .await
+        }
         TopicCall::KIND => {
             let homes = crate::homes::Homes::new(server.replication(), &local.handle);
             serve(body, |call: TopicCall| {

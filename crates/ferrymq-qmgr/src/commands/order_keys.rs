@@ -1,0 +1,121 @@
+//! Refuses a new `ORDERKEY` whose index may not fit into memory. A node that it killed would fail again at each restart.
+
+use std::time::Duration;
+
+use ferrymq_engine::{ClientRequest, Failure, Reply, Request};
+use ferrymq_mqsc::Answer;
+use ferrymq_objects::{Action, LocalQueue, ObjectKind, OperatorMessage, Queue, QueueManager};
+use ferrymq_types::{QueueName, ReasonCode};
+
+use super::Executor;
+use crate::engine_thread::handle::{QueueManagerHandle, unexpected};
+use crate::memory::Memory;
+use crate::replication::MemberCall;
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct ReserveKeyIndex {
+    #[prost(string, tag = "1")]
+    queue: String,
+    #[prost(bool, tag = "2")]
+    has_one_key: bool,
+}
+
+impl MemberCall for ReserveKeyIndex {
+    const KIND: &'static str = "reserve-key-index";
+    const TIMEOUT: Duration = Duration::from_secs(5);
+    /// The cause of a refusal, or empty.
+    type Reply = String;
+}
+
+impl ReserveKeyIndex {
+    pub(crate) async fn answer(
+        self,
+        handle: &QueueManagerHandle,
+        memory: &Memory,
+    ) -> Result<String, Failure> {
+        let queue = QueueName::new(&self.queue).map_err(|_| unexpected())?;
+        let request = Request::Client(ClientRequest::StatisticsOf(queue.clone()));
+        let Reply::Queues(queues) = handle.connect().ask(request).await? else {
+            return Err(unexpected());
+        };
+        let depth = queues.get(&queue).map_or(0, |found| found.depth);
+        let keys = if self.has_one_key {
+            depth.min(1)
+        } else {
+            depth
+        };
+        let reserved = memory.reserve_key_index((handle.name().clone(), queue), depth, keys);
+        Ok(reserved.err().unwrap_or_default())
+    }
+}
+
+/// The queue to which `action` gives another key than `objects` has for it, and that key. The queue may be a dynamic one.
+pub(super) fn new_key<'a>(
+    objects: &'a QueueManager,
+    action: &'a Action,
+) -> Option<(QueueName, &'a str)> {
+    let local = |name: &str| match objects.queue(&QueueName::new(name).ok()?)? {
+        Queue::Local(queue) => Some(queue),
+        Queue::Remote(_) | Queue::Alias(_) | Queue::Model(_) => None,
+    };
+    let (name, attributes, source) = match action {
+        Action::Alter {
+            kind: ObjectKind::LocalQueue,
+            name,
+            attributes,
+        } => (name, attributes, None),
+        Action::Define {
+            kind: ObjectKind::LocalQueue,
+            name,
+            attributes,
+            like,
+            replace: true,
+        } if local(name).is_some() => {
+            let default = ObjectKind::LocalQueue.default_object();
+            (name, attributes, local(like.as_deref().unwrap_or(default)))
+        }
+        _ => return None,
+    };
+    let key = match attributes.get("ORDERKEY") {
+        Some(given) => given.as_str()?.trim(),
+        None => source?.order_key()?,
+    };
+    let is_new = !key.is_empty() && local(name).and_then(LocalQueue::order_key) != Some(key);
+    is_new.then_some((QueueName::new(name).ok()?, key))
+}
+
+impl Executor<'_> {
+    /// Asks every member that has the queue. One that does not answer holds up no change.
+    pub(super) async fn refusal_of_order_key(&self, action: &Action) -> Option<Answer> {
+        let objects = self.objects();
+        let (queue, key) = new_key(&objects, action)?;
+        let dynamic = self.dynamic_queues(Some(vec![queue.clone()])).await.ok()?;
+        if dynamic.get(&queue).and_then(LocalQueue::order_key) == Some(key) {
+            return None;
+        }
+        let mut members = self.others(action, queue.as_str()).into_names();
+        members.push(self.name().clone());
+        let call = ReserveKeyIndex {
+            queue: queue.to_string(),
+            has_one_key: key == LocalQueue::SINGLE_ORDER_KEY,
+        };
+        let answers = self
+            .server
+            .replication()
+            .ask_members(&members, 0, &call)
+            .await;
+        let causes = answers.into_iter().map(Result::unwrap_or_default);
+        let (member, cause) = members
+            .iter()
+            .zip(causes)
+            .find(|(_, cause)| !cause.is_empty())?;
+        let text = format!(
+            "{member} lacks the memory for ORDERKEY on {queue}: {cause}. Drain the queue or raise the node's memory limit, and repeat the command."
+        );
+        let id = "FMQ9770E";
+        Some(Answer::message(
+            &OperatorMessage { id, text },
+            ReasonCode::STORAGE_NOT_AVAILABLE,
+        ))
+    }
+}
