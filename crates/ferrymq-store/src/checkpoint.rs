@@ -119,12 +119,6 @@ impl<S: LogSync, L: LogRead, R: RowStore> CheckpointJob<S, L, R> {
             let mut deletions = BodyDeletions::plan(rows, overlay, &pieces.below, stored, index)?;
             index = deletions.index.take();
             self.write_changes(&mut pieces, deletions)?;
-            if let Some(summaries) = &mut *summaries
-                && summaries.is_sweep_due(pieces.counts.get(Table::Messages))
-            {
-                pieces.write_part()?;
-                summaries.sweep(rows, messages);
-            }
             pieces.end(position, summaries.as_ref())?
         };
         crash_point("store.before_flush");
@@ -133,7 +127,7 @@ impl<S: LogSync, L: LogRead, R: RowStore> CheckpointJob<S, L, R> {
         self.sync.checkpoint(position, &counts)?;
         crash_point("store.after_checkpoint");
         if let Some((summaries, files)) = summaries.as_mut().zip(rows.summary_files()) {
-            summaries.save(files);
+            summaries.checkpointed(files, messages, counts.get(Table::Messages));
         }
         *self.shared.body_index.lock().map_err(poisoned)? = index.map(|index| (position, index));
         Ok(())

@@ -166,7 +166,7 @@ impl<L: RecordLog, R: RowStore> QueueManagerStore<L, R> {
         Self::open_summarised(log, open_rows, options, None, &mut WholeRows(visit))
     }
 
-    /// As [`Self::open`]. With `summaries`, it reads those in place of the rows that they cover, and its checkpoints write them.
+    /// As [`Self::open`]. With `summaries`, it reads those in place of the rows that they cover, and [`Reader::summarise`] writes them.
     ///
     /// # Errors
     /// As [`Self::open`].

@@ -59,6 +59,26 @@ impl<L: LogRead, R: RowStore> Reader<L, R> {
         &self.shared.rows
     }
 
+    /// Whether the last checkpoint has left work for [`Self::summarise`]. It never waits.
+    #[must_use]
+    pub fn wants_summaries(&self) -> bool {
+        self.shared
+            .summaries
+            .try_lock()
+            .is_ok_and(|it| it.as_ref().is_some_and(Summaries::is_sweep_due))
+    }
+
+    /// Summarises rows of the last checkpoint. This is no part of the checkpoint, because puts may be waiting for the journal that it frees.
+    ///
+    /// # Errors
+    /// Those of the row store. Recovery then reads the rows.
+    pub fn summarise(&self) -> Result<(), StoreError> {
+        let mut summaries = self.shared.summaries.lock().map_err(poisoned)?;
+        summaries
+            .as_mut()
+            .map_or(Ok(()), |it| it.sweep(&self.shared.rows))
+    }
+
     /// A message with its body; `None` if it is not on the queue. What was appended and is not yet durable is seen.
     ///
     /// # Errors

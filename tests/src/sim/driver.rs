@@ -722,7 +722,8 @@ impl World {
         let Some(done) = running.done.take() else {
             return Ok(());
         };
-        if let Err(error) = running.store.finish_checkpoint(done) {
+        let finished = running.store.finish_checkpoint(done);
+        if let Err(error) = finished.and_then(|()| running.store.reader().summarise()) {
             return violated("inv_s1_store_opens", format!("checkpoint: {error}"));
         }
         self.statistics.checkpoints += 1;

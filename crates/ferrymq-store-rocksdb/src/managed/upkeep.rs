@@ -42,6 +42,7 @@ enum Done {
     /// With the maintenance that it prepares.
     Checkpoint(CheckpointDone, Option<Maintenance>),
     Maintenance(Maintenance, Result<(), StoreError>),
+    Summaries(Result<(), StoreError>),
 }
 
 /// Runs a task on another thread.
@@ -234,6 +235,10 @@ impl Upkeep {
                     Ok(()) => {
                         self.set_hurry(false);
                         self.maintain(store, maintenance);
+                        let reader = store.reader();
+                        if maintenance.is_none() && reader.wants_summaries() {
+                            self.spawn(move || Done::Summaries(reader.summarise()));
+                        }
                     }
                     Err(error) if store.has_failed() => return Err(error),
                     Err(error @ StoreError::Corrupt { .. }) => {
@@ -245,6 +250,9 @@ impl Upkeep {
                     Err(error) => debug!(%error, "restore the journal's reserve"),
                 }
             }
+            Done::Summaries(Ok(())) => {}
+            // The next checkpoint or read reports a fault that lasts.
+            Done::Summaries(Err(error)) => debug!(%error, "summarise stored messages"),
             Done::Maintenance(task, result) => {
                 self.next_maintenance = now + MAINTENANCE_PAUSE;
                 match result {

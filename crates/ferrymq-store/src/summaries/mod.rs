@@ -2,9 +2,9 @@
 //!
 //! Invariants:
 //! - Spans are in the order of their keys, and do not overlap. A span is dropped before any row in its range changes.
-//! - The list of spans is written in the last batch of a checkpoint, and holds for that checkpoint only.
+//! - The list of spans is written in the last batch of a checkpoint, and again after its sweep. It holds for that checkpoint only.
+//! - A sweep reads only the rows of a complete checkpoint.
 //! - A summary is used only if it has the checksum that the list names. Otherwise its rows are read, so it needs no sync.
-//! - A summary that cannot be made or written fails no checkpoint.
 
 mod format;
 mod list;
@@ -17,8 +17,8 @@ use bytes::Bytes;
 use ferrymq_types::MessageRow;
 
 use crate::overlay::TableOverlay;
-use crate::{RowKey, RowState, RowStore};
-use sweep::{Summary, Sweep};
+use crate::{RowBatch, RowKey, RowState, RowStore, StoreError};
+use sweep::Sweep;
 
 pub(crate) use format::{Decoder, Summarised};
 pub(crate) use list::Span;
@@ -51,6 +51,8 @@ pub struct SummaryOptions {
     span_rows: u64,
     /// Rows that may stay without a span, because recovery reads so many quickly.
     slack_rows: u64,
+    /// A store with fewer messages gets no new summaries, so that a passing backlog does not pay for them.
+    messages_min: u64,
 }
 
 impl SummaryOptions {
@@ -63,6 +65,7 @@ impl SummaryOptions {
             rule,
             span_rows: 8 * 1024,
             slack_rows: 128 * 1024,
+            messages_min: 1024 * 1024,
         }
     }
 
@@ -72,6 +75,7 @@ impl SummaryOptions {
         Self {
             span_rows: span_rows.max(1).into(),
             slack_rows: 0,
+            messages_min: 0,
             ..self
         }
     }
@@ -81,8 +85,8 @@ impl SummaryOptions {
 pub(crate) struct Summaries {
     options: SummaryOptions,
     spans: Vec<Span>,
-    /// Those of the running checkpoint.
-    pending: Vec<Summary>,
+    /// The rows that a sweep may read, while one is due.
+    budget: Option<u64>,
     /// Where the current pass goes on.
     cursor: Option<RowKey>,
     /// Rows that the current or last pass could not summarise. They are no reason for another.
@@ -103,7 +107,7 @@ impl Summaries {
         let mut summaries = Self {
             options,
             spans: spans.unwrap_or_default(),
-            pending: Vec::new(),
+            budget: None,
             cursor: None,
             skipped: 0,
         };
@@ -116,66 +120,89 @@ impl Summaries {
         &mut self.spans
     }
 
-    /// Drops the spans in which rows change, and those of a failed checkpoint.
+    /// Drops the spans in which rows change.
     pub(crate) fn invalidate(&mut self, changes: &TableOverlay) {
-        self.pending.clear();
+        self.budget = None;
         self.spans.retain(|span| {
             let next = changes.range(span.start()..).next();
             next.is_none_or(|(key, _)| *key >= span.end())
         });
     }
 
-    /// Whether enough of the stored messages lack a span.
-    pub(crate) fn is_sweep_due(&mut self, messages: u64) -> bool {
+    /// Follows a complete checkpoint. If enough of its `messages` lack a span, a sweep may read somewhat more rows than it has put.
+    pub(crate) fn checkpointed(
+        &mut self,
+        files: &dyn SummaryFiles,
+        changes: &TableOverlay,
+        messages: u64,
+    ) {
+        files.retain(&self.spans.iter().filter_map(|span| span.checksum).collect());
         let uncovered = messages.saturating_sub(self.spans.iter().map(|span| span.rows).sum());
         self.skipped = self.skipped.min(uncovered);
-        uncovered > self.skipped + self.options.slack_rows
+        if messages >= self.options.messages_min
+            && uncovered > self.skipped + self.options.slack_rows
+            && files.has_room()
+        {
+            let puts = changes.iter().filter(|(_, row)| row.is_some()).count() as u64;
+            // A drain or a purge would soon remove the rows.
+            let is_draining = changes.iter().count() as u64 > puts * 3;
+            self.budget = (!is_draining).then_some(puts + puts / 4 + self.options.slack_rows + 1);
+        }
     }
 
-    /// Summarises somewhat more rows than the checkpoint has put, so that it catches up. All `changes` must be written.
-    pub(crate) fn sweep(&mut self, rows: &impl RowStore, changes: &TableOverlay) {
-        let puts = changes.iter().filter(|(_, row)| row.is_some()).count() as u64;
-        // A drain or a purge would soon remove the rows.
-        let is_draining = changes.iter().count() as u64 > puts * 3;
-        if is_draining || !rows.summary_files().is_some_and(|files| files.has_room()) {
-            return;
-        }
-        let mut sweep = Sweep::new(self.options, puts + puts / 4 + self.options.slack_rows + 1);
+    pub(crate) const fn is_sweep_due(&self) -> bool {
+        self.budget.is_some()
+    }
+
+    /// Unreadable rows stay without a span, so the next start reports them.
+    pub(crate) fn sweep(&mut self, rows: &impl RowStore) -> Result<(), StoreError> {
+        let Some((budget, files)) = self.budget.take().zip(rows.summary_files()) else {
+            return Ok(());
+        };
+        let mut sweep = Sweep::new(self.options, files, budget);
         if self.cursor.is_none() {
             self.skipped = 0;
         }
         let from = self.cursor.take().unwrap_or(RowKey::EMPTY);
-        let swept = rows.view(&mut |view| {
+        rows.view(&mut |view| {
             self.cursor = sweep.run(view, &self.spans, from)?;
             Ok(())
-        });
-        // Unreadable rows stay without a span, so the next start reports them.
-        if swept.is_ok() {
-            let (made, skipped) = sweep.finish();
-            self.pending = made;
-            self.skipped += skipped;
+        })?;
+        let (made, skipped) = sweep.finish();
+        self.skipped += skipped;
+        if made.is_empty() {
+            return Ok(());
         }
+        self.spans.extend(made);
+        self.spans.sort_by_key(Span::start);
+        let (state, mut batch) = (rows.state()?, RowBatch::default());
+        batch.set_summary_list(self.list(&state));
+        rows.write(&batch, &state)?;
+        rows.flush()
     }
 
     /// The list for the checkpoint that ends with `state`.
     pub(crate) fn list(&self, state: &RowState) -> Bytes {
-        let mut spans = self.spans.clone();
-        spans.extend(self.pending.iter().map(|(span, _)| *span));
-        spans.sort_by_key(Span::start);
-        list::encode(self.options.rule, state, spans)
+        list::encode(self.options.rule, state, self.spans.clone())
     }
+}
 
-    /// Follows a complete checkpoint, whose disk space the summaries could otherwise take.
-    pub(crate) fn save(&mut self, files: &dyn SummaryFiles) {
-        for (span, bytes) in self.pending.drain(..) {
-            if span
-                .checksum
-                .is_none_or(|name| files.has_room() && files.save(name, &bytes))
-            {
-                self.spans.push(span);
-            }
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::RecordLog as _;
+    use crate::memory::{MemoryDisk, MemoryOptions};
+
+    #[test]
+    fn only_a_very_deep_store_is_swept() {
+        let disk = MemoryDisk::new();
+        let log = disk.open_log(MemoryOptions::default());
+        let rows = disk.open_rows(log.recovered()).unwrap();
+        let (options, changes) = (SummaryOptions::new(|_| true, 1), TableOverlay::default());
+        let mut summaries = Summaries::open(options, &rows, &rows.state().unwrap(), &changes);
+        for (messages, is_due) in [(500_000, false), (2_000_000, true)] {
+            summaries.checkpointed(&rows, &changes, messages);
+            assert_eq!(summaries.is_sweep_due(), is_due);
         }
-        self.spans.sort_by_key(Span::start);
-        files.retain(&self.spans.iter().filter_map(|span| span.checksum).collect());
     }
 }

@@ -6,30 +6,29 @@ use ferrymq_proto::storage::StoredRow as _;
 use ferrymq_types::MessageRow;
 
 use super::format::Encoder;
-use super::{Span, SummaryOptions};
+use super::{Span, SummaryFiles, SummaryOptions};
 use crate::{RowKey, RowView, StoreError, Table};
 
 /// The bytes of whole rows that a summary may have for each of its messages.
 const WHOLE_BYTES_PER_ROW: u64 = 64;
 
-/// The summary of a span, unless the span has no checksum.
-pub(super) type Summary = (Span, Vec<u8>);
-
 /// One checkpoint's part of a pass over the table of messages.
-pub(super) struct Sweep {
+pub(super) struct Sweep<'a> {
+    files: &'a dyn SummaryFiles,
     options: SummaryOptions,
     /// Rows that it may still read. It always finishes its span.
     budget: u64,
     span: Span,
     encoder: Encoder,
     whole_bytes: u64,
-    made: Vec<Summary>,
+    made: Vec<Span>,
     skipped: u64,
 }
 
-impl Sweep {
-    pub(super) fn new(options: SummaryOptions, budget: u64) -> Self {
+impl<'a> Sweep<'a> {
+    pub(super) fn new(options: SummaryOptions, files: &'a dyn SummaryFiles, budget: u64) -> Self {
         Self {
+            files,
             options,
             budget,
             span: Span::default(),
@@ -58,8 +57,8 @@ impl Sweep {
         self.gap(view, from, None)
     }
 
-    /// The new summaries, and the number of rows in runs that were too short for one.
-    pub(super) fn finish(self) -> (Vec<Summary>, u64) {
+    /// The new spans, and the number of rows in runs that were too short for one.
+    pub(super) fn finish(self) -> (Vec<Span>, u64) {
         (self.made, self.skipped)
     }
 
@@ -130,10 +129,13 @@ impl Sweep {
         if span.rows * 2 < self.options.span_rows {
             self.skipped += span.rows;
         } else if self.is_worthwhile() {
-            span.checksum = Some(xxh3_64(&bytes));
-            self.made.push((span, bytes));
+            let checksum = xxh3_64(&bytes);
+            span.checksum = Some(checksum);
+            if self.files.has_room() && self.files.save(checksum, &bytes) {
+                self.made.push(span);
+            }
         } else {
-            self.made.push((span, Vec::new()));
+            self.made.push(span);
         }
         self.whole_bytes = 0;
     }

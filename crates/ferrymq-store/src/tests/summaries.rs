@@ -126,6 +126,11 @@ impl Rig {
     }
 
     fn checkpoint(&mut self) {
+        self.checkpoint_alone();
+        self.store.reader().summarise().unwrap();
+    }
+
+    fn checkpoint_alone(&mut self) {
         if let Some(job) = self.store.begin_checkpoint().unwrap() {
             self.store.finish_checkpoint(job.run(&mut |_| {})).unwrap();
         }
@@ -173,6 +178,7 @@ fn random_changes_crashes_and_older_releases_agree_with_the_model() {
                 35 => {
                     rig.failing_checkpoint(|disk| disk.set_full(true));
                     rig.disk.set_full(false);
+                    rig.store.reader().summarise().unwrap();
                 }
                 36 => {
                     rig.failing_checkpoint(|disk| disk.crash(old));
@@ -216,5 +222,32 @@ fn lost_summaries_are_made_again_in_bounded_steps() {
         assert_eq!(rig.restart(Some(1)).1, round * 4);
         rig.put(2, 1, 0);
         rig.checkpoint();
+    }
+}
+
+#[test]
+fn a_checkpoint_ends_before_its_rows_are_summarised() {
+    let mut rig = Rig::new(0);
+    (1..=400).for_each(|n| rig.put(1, n, 0));
+    rig.checkpoint_alone();
+    assert!(rig.store.reader().wants_summaries());
+    assert_eq!(rig.restart(Some(1)), (400, 0));
+}
+
+#[test]
+fn a_message_that_is_got_before_the_sweep_stays_gone() {
+    for has_next_checkpoint in [false, true] {
+        let mut rig = Rig::new(0);
+        (1..=400).for_each(|n| rig.put(1, n, 0));
+        rig.checkpoint_alone();
+        rig.append(Change::DeleteMessage {
+            queue: ObjectId::new(1),
+            sequence: Sequence::new(7),
+        });
+        rig.store.reader().summarise().unwrap();
+        if has_next_checkpoint {
+            rig.checkpoint_alone();
+        }
+        assert_eq!(rig.restart(Some(1)), (3, 396));
     }
 }
