@@ -33,9 +33,6 @@ const REFUSE_PERCENT: u64 = 70;
 const HOLD_PERCENT: u64 = 77;
 const CRITICAL_PERCENT: u64 = 85;
 
-/// The room below half the limit that lets a node spend memory on speed.
-const AMPLE_BYTES: u64 = 512 * MIB;
-
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A shortage is over when nothing has been refused for this long.
@@ -168,10 +165,6 @@ impl Memory {
     fn percent(&self, bytes: u64) -> u64 {
         let to_store = self.uncommitted.load(Relaxed) + bytes;
         (self.used() + 2 * to_store) / (self.limit / 100).max(1)
-    }
-
-    pub(crate) fn is_ample(&self) -> bool {
-        self.used() + AMPLE_BYTES < self.limit / 2
     }
 
     pub(crate) fn pressure(&self) -> Pressure {
