@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use ferrymq_mqsc::ConnectionStatus;
 use ferrymq_objects::ObjectMap;
 use ferrymq_transport::PeerInfo;
 use ferrymq_types::Timestamp;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::movable::Mobility;
@@ -42,7 +42,9 @@ pub(crate) struct Entry {
     peer: Option<PeerInfo>,
     stop: CancellationToken,
     /// Set if the listener can end the session in good order.
-    dismissal: std::sync::OnceLock<CancellationToken>,
+    dismissal: OnceLock<CancellationToken>,
+    /// Since when all the messages of a client that is to move have arrived.
+    drained: OnceLock<Instant>,
     ended: CancellationToken,
 }
 
@@ -95,7 +97,8 @@ impl Sessions {
             mobility,
             peer,
             stop: CancellationToken::new(),
-            dismissal: std::sync::OnceLock::new(),
+            dismissal: OnceLock::new(),
+            drained: OnceLock::new(),
             ended: CancellationToken::new(),
         });
         running.insert(entry.status.id, entry.clone());
@@ -148,25 +151,28 @@ impl Sessions {
             .count()
     }
 
-    /// Makes a subscriber reconnect. Its puts may wait for the move that waits for it, so they get little time; the engine then drops them.
+    /// Makes a subscriber reconnect; call it until the subscription is free. The subscriber's puts may wait for the move that waits for
+    /// it, so they get little time; the engine then drops them.
     pub(crate) fn disconnect(&self, id: u64) {
-        self.end_within(id, STOP_GRACE);
+        self.dismiss(id);
+        if let Some(entry) = self.with_id(id) {
+            entry.stop_if_drained_for(STOP_GRACE);
+        }
     }
 
     /// Makes a client reconnect. An AMQP client first gets all its answers, or it would repeat its sends on another member.
     pub(crate) fn dismiss(&self, id: u64) {
-        self.end_within(id, DISMISSAL_GRACE);
-    }
-
-    fn end_within(&self, id: u64, grace: Duration) {
         let Some(entry) = self.with_id(id) else {
             return;
         };
-        if let Some(dismissal) = entry.dismissal.get().cloned() {
+        if let Some(dismissal) = entry.dismissal.get() {
+            if dismissal.is_cancelled() {
+                return;
+            }
             dismissal.cancel();
             tokio::spawn(async move {
-                if timeout(grace, entry.ended()).await.is_err() {
-                    entry.stop.cancel();
+                while timeout(STOP_GRACE, entry.ended()).await.is_err() {
+                    entry.stop_if_drained_for(DISMISSAL_GRACE);
                 }
             });
         } else if let Some(peer) = &entry.peer {
@@ -192,6 +198,12 @@ impl Sessions {
 }
 
 impl Entry {
+    fn stop_if_drained_for(&self, grace: Duration) {
+        if self.drained.get().is_some_and(|it| it.elapsed() >= grace) {
+            self.stop.cancel();
+        }
+    }
+
     pub(crate) fn status(&self) -> &ConnectionStatus {
         &self.status
     }
@@ -223,6 +235,10 @@ impl Listed {
     /// Cancelled by [`Sessions::disconnect`] and [`Sessions::dismiss`], which leave the listener time to answer the calls under way.
     pub(crate) fn dismissal(&self) -> &CancellationToken {
         self.entry.dismissal.get_or_init(CancellationToken::new)
+    }
+
+    pub(crate) fn note_drained(&self) {
+        self.entry.drained.get_or_init(Instant::now);
     }
 
     /// Cancelled by `STOP CONN`.

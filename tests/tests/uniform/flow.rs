@@ -224,6 +224,11 @@ async fn regression_applications_leave_a_member_whose_disk_is_full() {
             "{refusal}"
         );
     }
+    if let Some(jms) = StockClient::find(Library::Jms) {
+        // The full member is part of the majority for a first send.
+        let second = site.nodes.amqp_address(2).to_string();
+        Sender::start(&jms, &site.nodes, &second, "*G").await;
+    }
     std::fs::remove_file(filler).unwrap();
     site.wait_for_counts("producer", &[1, 1]).await;
 }

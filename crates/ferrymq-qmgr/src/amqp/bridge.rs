@@ -142,9 +142,16 @@ impl Bridge {
                 receipt,
             } => match self.put(peer, link, &payload, transaction, &receipt) {
                 Ok((call, caveat)) => {
-                    let pending = Pending::Put(call.put.syncpoint, receipt);
+                    let is_first = self.moves.begin_send(link, &call.put);
+                    let pending = Pending::Put {
+                        unit: call.put.syncpoint,
+                        receipt,
+                        has_token: call.put.token.is_some(),
+                    };
                     self.ask(Call::Put(call), pending, caveat);
-                    self.moves.note_send(link, self.calls.last());
+                    if is_first {
+                        self.moves.note_first_send(self.calls.last());
+                    }
                 }
                 Err(error) => self.reject(peer, receipt, error),
             },
@@ -225,6 +232,7 @@ impl Bridge {
         call: u64,
         answer: Answer,
     ) -> Result<(), Error> {
+        self.moves.note_answer();
         let failure = match &answer {
             Answer::Failed(error) if is_outage(error.reason) && !repeats::is_refusal(error) => {
                 return Err(try_again(error_of(error).description()));
@@ -256,10 +264,10 @@ impl Bridge {
             return Ok(());
         }
         match (pending, failure) {
-            (Pending::Put(_, receipt) | Pending::Commit(_, receipt), None) => {
+            (Pending::Put { receipt, .. } | Pending::Commit(_, receipt), None) => {
                 peer.settle(receipt, Outcome::Accepted);
             }
-            (Pending::Put(unit, receipt), Some(error)) => {
+            (Pending::Put { unit, receipt, .. }, Some(error)) => {
                 if let Some(id) = unit {
                     self.note_refusal(id, format!("a send failed with {}", error.description()));
                 }

@@ -25,7 +25,7 @@ const ROUNDS_MAX: usize = 32;
 /// How long a paused consumer waits before it asks for messages again.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// How long a connection that is to move has to give up its credit for sends.
+/// How long a client other than Qpid JMS has to give up its credit for sends before it is moved.
 const LAST_SENDS_WAIT: Duration = Duration::from_secs(10);
 
 /// The way of calls to the session. Answers must be taken while it is busy, because they make room for calls.
@@ -146,7 +146,9 @@ impl Driver {
             let limit = self
                 .last_sends
                 .get_or_insert_with(|| Box::pin(sleep(LAST_SENDS_WAIT)));
-            if wire.connection().drain_producers() || limit.as_mut().poll(cx).is_ready() {
+            let is_late = !self.bridge.answers_drains() && limit.as_mut().poll(cx).is_ready();
+            if wire.connection().drain_producers() || is_late {
+                self.answers.note_drained();
                 self.farewell = self.bridge.take_farewell();
             }
         }
@@ -181,6 +183,12 @@ impl Driver {
                 return Err(self.farewell.take());
             }
             Poll::Ready(Err(End::Stopped(error))) => {
+                if self.bridge.answers_drains()
+                    && (self.farewell.is_some() || self.bridge.is_leaving())
+                {
+                    let mut peer = Peer::new(wire.connection(), self.answers.caller());
+                    self.bridge.refuse_last_sends(&mut peer);
+                }
                 let redirect = self
                     .farewell
                     .take()
@@ -211,6 +219,7 @@ impl Driver {
             count += 1;
             if matches!(event, Event::CloseRequested(_)) {
                 self.phase = Phase::Closing;
+                self.answers.note_drained();
             }
             let mut peer = Peer::new(wire.connection(), self.answers.caller());
             self.bridge.on_event(&mut peer, event);

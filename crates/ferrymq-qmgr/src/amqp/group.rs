@@ -153,7 +153,7 @@ impl Groups {
     }
 
     /// For how long this node has not seen a member run.
-    pub(super) fn outage(&self, member: &QueueManagerName) -> Duration {
+    fn outage(&self, member: &QueueManagerName) -> Duration {
         let down = self.down.lock().unwrap_or_else(PoisonError::into_inner);
         down.get(member).map_or(Duration::ZERO, Instant::elapsed)
     }
@@ -321,8 +321,13 @@ impl Visit {
         self.groups.local(self.member()).is_none() && (self.has_returned() || self.is_of_group())
     }
 
-    pub(super) fn repeats(&self) -> Repeats {
-        Repeats::new(self.groups.clone(), self.origin.clone(), self.since)
+    pub(super) fn repeats(&self, idle: Duration) -> Repeats {
+        Repeats::new(
+            self.groups.clone(),
+            self.origin.clone(),
+            self.is_of_group(),
+            idle,
+        )
     }
 
     /// A client id may come again from another process, which only a group's URL is sure to lead to the member.

@@ -1,7 +1,10 @@
 //! Keeps a send that Qpid JMS repeats after a reconnect from being stored on a second member of a uniform cluster.
 //!
-//! A JMS session has one unanswered send at most, so only its first send on a connection can be a repeat. All members are asked for that
-//! one. If one of them is down, the send goes on only if it is too new to have reached that member. Otherwise it is in doubt.
+//! A JMS session has one unanswered send at most, so only its first send on a connection can be a repeat. That send is looked up and
+//! fenced on the other members, and is in doubt unless all of them answer.
+//!
+//! A new connection must work while a member is down, and looks like a restored one. So an *opening send*, which could be the first of a
+//! new connection, is always fenced on a majority of the members before it is stored. Any later majority then knows that it was tried.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -20,11 +23,14 @@ use crate::homes::Homes;
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
-/// A repeat follows a reconnect at once. Within this time, no timestamp clears a send of a connection that may have left the member.
+/// A repeat follows the restoration of the links at once. Within this time, no timestamp shows that a send is new.
 const REPEAT_WINDOW: Duration = Duration::from_secs(5);
 
-/// How far a client's clock may always be ahead.
+/// How far a client's clock may be ahead.
 const CLOCK_LEAD: Duration = Duration::from_secs(1);
+
+/// The highest number of a session, and of a producer in it, with an opening send. It bounds the cost of a producer for each message.
+const OPENING_NUMBER_MAX: u64 = 32;
 
 /// The object of the refusal.
 const OBJECT: &str = "this send";
@@ -45,7 +51,29 @@ pub(super) enum Origin {
 pub(super) struct Repeats {
     groups: Arc<Groups>,
     origin: Origin,
-    opened: Instant,
+    /// Its URL names the cluster. Any other may list one node only, which must then serve it alone.
+    is_of_group: bool,
+    /// The time from its last restored link to these sends.
+    idle: Duration,
+}
+
+/// The members that must say that they lack a send.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Quorum {
+    Running,
+    Majority,
+    All,
+}
+
+impl Quorum {
+    /// `members` includes the one that asks.
+    const fn is_met(self, members: usize, silent: usize) -> bool {
+        match self {
+            Self::Running => true,
+            Self::Majority => 2 * silent < members,
+            Self::All => silent == 0,
+        }
+    }
 }
 
 /// Whether a send was refused as in doubt. Unlike after other errors with 9002, a reconnect would not settle it.
@@ -54,11 +82,17 @@ pub(super) fn is_refusal(error: &CallError) -> bool {
 }
 
 impl Repeats {
-    pub(super) const fn new(groups: Arc<Groups>, origin: Origin, opened: Instant) -> Self {
+    pub(super) const fn new(
+        groups: Arc<Groups>,
+        origin: Origin,
+        is_of_group: bool,
+        idle: Duration,
+    ) -> Self {
         Self {
             groups,
             origin,
-            opened,
+            is_of_group,
+            idle,
         }
     }
 
@@ -109,6 +143,7 @@ impl Repeats {
         message: &MessageDescriptor,
     ) -> Result<PutState, Failure> {
         let (homes, started) = (caller.homes(), Instant::now());
+        let mut quorum = self.quorum(message, caller.now());
         'members: loop {
             // This member's token is chosen first, so that two searches for one send cannot both let it pass.
             let members = self.members(&homes);
@@ -118,36 +153,47 @@ impl Repeats {
             if own == PutState::Stored {
                 return Ok(own);
             }
-            let mut silent = Vec::new();
-            for member in &members {
-                let is_needed = self.may_have_reached(member, message, caller.now());
-                if is_needed || homes.is_up(member) {
-                    silent.push((member, is_needed));
-                }
+            // A member whose next token is not the first has fenced an earlier attempt.
+            let is_untried = |state: PutState| state == PutState::Absent(token);
+            if !is_untried(own) {
+                quorum = Quorum::All;
             }
+            let mut silent = Vec::from_iter(&members);
+            let mut asks_all = quorum == Quorum::All;
             loop {
-                let mut questions = Vec::new();
-                for &(member, is_needed) in &silent {
-                    questions.push(caller.find_put(member, token, is_needed));
+                let (mut asked, mut questions) = (Vec::new(), Vec::new());
+                for &member in &silent {
+                    if asks_all || homes.is_up(member) {
+                        asked.push(member);
+                        questions.push(caller.find_put(member, token, true));
+                    }
                 }
                 let answers = join_all(questions).await;
-                if answers.contains(&Ok(PutState::Stored)) {
-                    return Ok(PutState::Stored);
+                for (member, answer) in asked.into_iter().zip(answers) {
+                    match answer {
+                        Ok(PutState::Stored) => return answer,
+                        Ok(state) if is_untried(state) => {}
+                        Ok(_) => quorum = Quorum::All,
+                        Err(_) => continue,
+                    }
+                    silent.retain(|it| *it != member);
                 }
-                let mut answers = answers.into_iter();
-                silent.retain(|it| matches!(answers.next(), Some(Err(_))) && it.1);
                 // The outcomes of a deleted member may have reached its heir after that answered.
                 if self.members(&homes) != members {
                     continue 'members;
                 }
-                if silent.is_empty() {
+                if quorum.is_met(members.len() + 1, silent.len()) {
                     return Ok(own);
                 }
-                for &(member, _) in &silent {
-                    if !self.groups.is_awaited(member, started.elapsed()) {
-                        return Err(in_doubt(member));
-                    }
+                let mut down = silent.clone();
+                down.retain(|it| !self.groups.is_awaited(it, started.elapsed()));
+                if asks_all
+                    && !quorum.is_met(members.len() + 1, down.len())
+                    && let Some(member) = down.first()
+                {
+                    return Err(in_doubt(member, quorum));
                 }
+                asks_all = true;
                 tokio::time::sleep(RETRY_INTERVAL).await;
             }
         }
@@ -169,57 +215,50 @@ impl Repeats {
         members
     }
 
-    fn may_have_reached(
-        &self,
-        member: &QueueManagerName,
-        message: &MessageDescriptor,
-        now: Timestamp,
-    ) -> bool {
-        let may_come_from_there = match (&self.origin, message.properties.get("jms.Mid")) {
-            (Origin::Left(left), _) => left == member,
-            (Origin::Unknown, Some(PropertyValue::String(id))) => has_predecessor(id),
-            _ => false,
-        };
-        if may_come_from_there && self.opened.elapsed() < REPEAT_WINDOW {
-            return true;
+    fn quorum(&self, message: &MessageDescriptor, now: Timestamp) -> Quorum {
+        match (is_opening(message), message.properties.get("jms.Tms")) {
+            (true, _) if self.is_of_group => Quorum::Majority,
+            (true, _) => Quorum::Running,
+            (false, Some(PropertyValue::Int64(created))) if is_new(*created, now, self.idle) => {
+                Quorum::Running
+            }
+            (false, _) => Quorum::All,
         }
-        let Some(PropertyValue::Int64(created)) = message.properties.get("jms.Tms") else {
-            return may_come_from_there;
-        };
-        let created = Timestamp::from_millis(u64::try_from(*created).unwrap_or(0));
-        let outage = if may_come_from_there {
-            Duration::ZERO
-        } else {
-            self.groups.outage(member)
-        };
-        !is_new(created, now, self.opened.elapsed(), outage)
     }
 }
 
-/// Whether a message was created after its connection opened, or after a member's outage began. `created` is by the client's clock,
-/// so half of the outage is left as a margin in each direction.
-fn is_new(created: Timestamp, now: Timestamp, connected: Duration, outage: Duration) -> bool {
-    now.since(created) <= connected.max(outage / 2)
-        && created.since(now) <= CLOCK_LEAD.max(outage / 2)
+/// Whether both the client's clock and ours show that a message was created after its connection was restored.
+fn is_new(created: i64, now: Timestamp, idle: Duration) -> bool {
+    let created = Timestamp::from_millis(u64::try_from(created).unwrap_or(0));
+    idle >= REPEAT_WINDOW && now.since(created) <= idle && created.since(now) <= CLOCK_LEAD
 }
 
-/// Whether the producer has sent an earlier message. The default ids of Qpid JMS end with `:PRODUCER-SEQUENCE`.
-fn has_predecessor(message_id: &str) -> bool {
-    let numbers = message_id
-        .rsplit(':')
-        .next()
-        .and_then(|it| it.split_once('-'));
-    numbers.is_some_and(|(_, sequence)| sequence.parse::<u64>().is_ok_and(|it| it > 1))
+/// Whether a message could be the first of a new connection.
+pub(super) fn is_opening(message: &MessageDescriptor) -> bool {
+    matches!(message.properties.get("jms.Mid"), Some(PropertyValue::String(id)) if is_opening_id(id))
 }
 
-fn in_doubt(member: &QueueManagerName) -> Failure {
+/// The default ids of Qpid JMS end with `:SESSION:PRODUCER-SEQUENCE`, which count from 1.
+fn is_opening_id(id: &str) -> bool {
+    let is_low = |it: &str| it.parse::<u64>().is_ok_and(|it| it <= OPENING_NUMBER_MAX);
+    id.strip_suffix("-1")
+        .is_some_and(|producer| producer.rsplit(':').take(2).all(is_low))
+}
+
+fn in_doubt(member: &QueueManagerName, quorum: Quorum) -> Failure {
     let failure = Failure {
         reason: ReasonCode::IN_DOUBT,
         object: Some(OBJECT.to_owned()),
     };
-    failure.explained(&format!(
-        "member {member} does not answer, and may have stored {OBJECT} before a reconnect, so it was not stored again; check at the receiver when {member} is back, or send it again if a duplicate does no harm"
-    ))
+    failure.explained(&if quorum == Quorum::All {
+        format!(
+            "member {member} does not answer, and may have stored {OBJECT} before a reconnect, so it was not stored again; check at the receiver when {member} is back, or send it again if a duplicate does no harm"
+        )
+    } else {
+        format!(
+            "member {member} does not answer, and only a majority of the members can tell a producer's first send from a repeat, so {OBJECT} was not stored here; start {member}, send it again with this producer, or name one member in amqp.vhost"
+        )
+    })
 }
 
 #[cfg(test)]
@@ -227,31 +266,31 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_client_clock_may_be_wrong_by_half_of_the_outage() {
-        let at = |seconds: u64| Timestamp::from_millis(seconds * 1000);
-        let new = |created, outage| {
-            is_new(
-                at(created),
-                at(100),
-                Duration::from_secs(1),
-                Duration::from_secs(outage),
-            )
+    fn no_timestamp_makes_a_send_new_right_after_a_reconnect() {
+        let new = |created: i64, idle| {
+            let now = Timestamp::from_millis(100_000);
+            is_new(created * 1000, now, Duration::from_secs(idle))
         };
+        assert!((-1..200).all(|created| !new(created, 4)));
         assert_eq!(
-            [98, 99, 101, 102].map(|it| new(it, 0)),
-            [false, true, true, false]
-        );
-        assert_eq!(
-            [69, 70, 130, 131].map(|it| new(it, 60)),
-            [false, true, true, false]
+            [0, 94, 95, 101, 102].map(|it| new(it, 5)),
+            [false, false, true, true, false]
         );
     }
 
     #[test]
-    fn only_a_default_message_id_shows_an_earlier_send() {
-        let uuid = "12345678-1234-1234-1234-123456789012";
-        assert!(has_predecessor(&format!("ID:{uuid}:1:1:1-2")));
-        assert!(!has_predecessor(&format!("ID:{uuid}:2:2:2-1")));
-        assert!(!has_predecessor(&format!("ID:{uuid}")));
+    fn only_the_first_default_id_of_an_early_producer_is_an_opening_one() {
+        let opens = |end| is_opening_id(&format!("ID:12345678-1234-1234-1234-123456789012{end}"));
+        assert_eq!([":1:1:1-1", ":900:32:32-1"].map(opens), [true; 2]);
+        assert_eq!(
+            [":1:1:1-2", ":1:1:1-11", ":1:33:1-1", ":1:1:33-1", ""].map(opens),
+            [false; 5]
+        );
+    }
+
+    #[test]
+    fn half_of_the_members_are_no_majority() {
+        let most_silent = |all| (0..all).rfind(|silent| Quorum::Majority.is_met(all, *silent));
+        assert_eq!([1, 2, 3, 4, 5].map(most_silent), [0, 0, 1, 1, 2].map(Some));
     }
 }

@@ -3,16 +3,45 @@
 //! A member that lacks the put can fence its token, so that a copy that is still on its way fails there. The client may later bring the
 //! put to that member, so a put has several tokens, and each member stores it under the first that it has not fenced.
 
+use std::collections::BTreeSet;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use ferrymq_engine::{ClientRequest, Failure, Reply, Request};
-use ferrymq_types::{QueueManagerName, UnitOfWorkId, UnitOfWorkOutcome};
+use ferrymq_types::{QueueManagerName, ReasonCode, UnitOfWorkId, UnitOfWorkOutcome};
 
 use super::Homes;
 use crate::engine_thread::handle::{QueueManagerHandle, stopping, unexpected};
 use crate::replication::MemberCall;
 
-const TOKENS: u32 = 4;
+const TOKENS: u32 = 5;
+
+/// A member, and the tokens of a put.
+type Search = (QueueManagerName, Vec<Vec<u8>>);
+
+static FENCING: Mutex<BTreeSet<Search>> = Mutex::new(BTreeSet::new());
+
+/// Excludes other searches for one put on one member, so that the second finds the fence of the first.
+struct Turn(Search);
+
+impl Turn {
+    /// A search that is refused asks again.
+    fn take(search: Search) -> Result<Self, Failure> {
+        let mut all = FENCING.lock().unwrap_or_else(PoisonError::into_inner);
+        if all.insert(search.clone()) {
+            Ok(Self(search))
+        } else {
+            Err(ReasonCode::CALL_IN_PROGRESS.into())
+        }
+    }
+}
+
+impl Drop for Turn {
+    fn drop(&mut self) {
+        let mut all = FENCING.lock().unwrap_or_else(PoisonError::into_inner);
+        all.remove(&self.0);
+    }
+}
 
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct FindPut {
@@ -52,6 +81,8 @@ impl FindPut {
         if self.fences && !handle.confirm().await {
             return Err(stopping());
         }
+        let take_turn = || Turn::take((handle.name().clone(), self.tokens.clone()));
+        let _turn = self.fences.then(take_turn).transpose()?;
         let mut report = PutReport::default();
         for (index, token) in (0..TOKENS).zip(&self.tokens) {
             let id = UnitOfWorkId::new(token.as_slice().try_into().map_err(|_| unexpected())?);

@@ -96,6 +96,19 @@ async fn a_search_fences_a_late_put_and_finds_its_repeat_on_that_member() {
     let bob = rig.session_on("QM3", "BOB").await;
     let found = bob.caller().find_put(&member, token, false).await;
     assert_eq!(found, Ok(PutState::Absent(token)));
+
+    // Of simultaneous searches, one alone finds a put untried.
+    for token in (2..20).map(unit) {
+        let found = join_all(
+            all.iter()
+                .map(|it| it.caller().find_put(&member, token, true)),
+        )
+        .await;
+        let untried = found
+            .iter()
+            .filter(|it| **it == Ok(PutState::Absent(token)));
+        assert_eq!(untried.count(), 1, "{found:?}");
+    }
     rig.stop().await;
 }
 

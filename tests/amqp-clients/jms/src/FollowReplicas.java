@@ -3,7 +3,10 @@ import jakarta.jms.MessageProducer;
 import jakarta.jms.Session;
 import java.util.Scanner;
 
-/** Sends each line of its input to queue Q over one connection, and echoes it once it is stored. */
+/**
+ * Sends each line of its input to queue Q over one connection, and echoes it once it is stored.
+ * The line "new" instead makes a new producer, without timestamps.
+ */
 final class FollowReplicas {
     private FollowReplicas() {}
 
@@ -13,7 +16,12 @@ final class FollowReplicas {
             MessageProducer producer = session.createProducer(session.createQueue("Q"));
             while (input.hasNextLine()) {
                 String line = input.nextLine();
-                producer.send(session.createTextMessage(line));
+                if ("new".equals(line)) {
+                    producer = session.createProducer(session.createQueue("Q"));
+                    producer.setDisableMessageTimestamp(true);
+                } else {
+                    producer.send(session.createTextMessage(line));
+                }
                 System.out.println(line);
             }
         }

@@ -18,7 +18,11 @@ pub(super) enum Pending {
     Resume(LinkId, Box<ferrymq_engine::JmsSubscription>),
     Attach(LinkId),
     Detach(LinkId),
-    Put(Option<UnitOfWorkId>, Receipt),
+    Put {
+        unit: Option<UnitOfWorkId>,
+        receipt: Receipt,
+        has_token: bool,
+    },
     Fetch(LinkId),
     /// With the confirmations that the consumer waits for.
     Settle(LinkId, Vec<(Receipt, Outcome)>),
@@ -128,6 +132,22 @@ impl Calls {
             ) => Some(Pending::Fetch(*link)),
             _ => self.pending.remove(&call),
         }
+    }
+
+    /// Gives up the puts that neither a transaction nor a token covers.
+    pub(super) fn take_unrepeated_puts(&mut self) -> Vec<Receipt> {
+        let mut receipts = Vec::new();
+        for (call, pending) in std::mem::take(&mut self.pending) {
+            match pending {
+                Pending::Put {
+                    unit: None,
+                    receipt,
+                    has_token: false,
+                } => receipts.push(receipt),
+                other => drop(self.pending.insert(call, other)),
+            }
+        }
+        receipts
     }
 
     fn end_settling(&mut self) {

@@ -1,15 +1,17 @@
 //! When a JMS connection can be sent to another member of its uniform cluster. The client restores its links there.
 
 use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
 
 use ferrymq_amqp::{Error, Event, LinkId};
+use ferrymq_engine::Put;
 use ferrymq_proto::status::CallError;
 use ferrymq_types::ReasonCode;
 
 use super::calls::Pending;
 use super::{Bridge, Peer};
 use crate::amqp::group::Visit;
-use crate::amqp::repeats::Repeats;
+use crate::amqp::repeats::{Repeats, is_opening};
 use crate::amqp::{error_of, try_again};
 use crate::application::Caller;
 use crate::presence::lacks_space;
@@ -21,8 +23,12 @@ pub(super) struct Moves {
     is_in_use: bool,
     /// The sessions that the client may have restored, until their first send.
     restored: BTreeSet<u16>,
-    /// The calls of those sends, until they are submitted.
+    /// When the last call of the restoration was answered.
+    restored_at: Option<Instant>,
+    /// The calls of those sends and of opening ones, until they are submitted.
     first_sends: Vec<u64>,
+    /// The time from the restoration to the earliest of them.
+    idle: Duration,
     /// Commits whose next declare has not come. A `commit()` fails unless both are answered.
     half_commits: usize,
     farewell: Option<Error>,
@@ -36,6 +42,7 @@ impl Moves {
             }
             Event::AttachRequested(request) if !self.is_in_use && self.visit.is_some() => {
                 self.restored.insert(request.link.session());
+                self.restored_at = Some(Instant::now());
             }
             Event::Discharged { commit: true, .. } => self.half_commits += 1,
             Event::Declared { .. } => self.half_commits = self.half_commits.saturating_sub(1),
@@ -43,10 +50,23 @@ impl Moves {
         }
     }
 
-    pub(super) fn note_send(&mut self, link: LinkId, call: u64) {
-        if self.restored.remove(&link.session()) {
-            self.first_sends.push(call);
+    pub(super) fn note_answer(&mut self) {
+        if !self.is_in_use {
+            self.restored_at = Some(Instant::now());
         }
+    }
+
+    /// Whether the other members must be asked for this send.
+    pub(super) fn begin_send(&mut self, link: LinkId, put: &Put) -> bool {
+        self.restored.remove(&link.session())
+            || (self.visit.is_some() && put.token.is_some() && is_opening(&put.descriptor))
+    }
+
+    pub(super) fn note_first_send(&mut self, call: u64) {
+        if self.first_sends.is_empty() {
+            self.idle = self.restored_at.map_or(Duration::ZERO, |it| it.elapsed());
+        }
+        self.first_sends.push(call);
     }
 }
 
@@ -69,7 +89,10 @@ impl Bridge {
         let visit = self
             .visit()
             .filter(|_| !self.moves.first_sends.is_empty())?;
-        Some((visit.repeats(), std::mem::take(&mut self.moves.first_sends)))
+        Some((
+            visit.repeats(self.moves.idle),
+            std::mem::take(&mut self.moves.first_sends),
+        ))
     }
 
     /// Adds to a 2192 why the connection is still on a member without disk space.
@@ -142,6 +165,23 @@ impl Bridge {
         let perhaps_shown = self.has_unsettled();
         self.close(perhaps_shown);
         Some(farewell)
+    }
+
+    /// Other clients may never answer a request to give up their credit.
+    pub(in crate::amqp) const fn answers_drains(&self) -> bool {
+        self.is_qpid_jms
+    }
+
+    /// Tells a client whose move is cut short of the unanswered sends that it may not repeat.
+    pub(in crate::amqp) fn refuse_last_sends(&mut self, peer: &mut Peer<'_>) {
+        let text = "the connection had to move while this send waited, so it may not have been stored; send it again if a duplicate does no harm";
+        for receipt in self.calls.take_unrepeated_puts() {
+            self.reject(
+                peer,
+                receipt,
+                Error::from_reason(ReasonCode::IN_DOUBT, text),
+            );
+        }
     }
 
     /// Handles a refusal because of a home. Returns false if it is to be treated like any other.

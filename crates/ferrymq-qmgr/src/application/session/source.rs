@@ -62,6 +62,11 @@ impl AnswerSource {
         self.session.listed.dismissal().clone().cancelled_owned()
     }
 
+    /// The client will send no more messages, so a dismissal may end the session by force.
+    pub(crate) fn note_drained(&self) {
+        self.session.listed.note_drained();
+    }
+
     pub(crate) fn is_stopped(&self) -> bool {
         self.session.listed.stop().is_cancelled()
     }
