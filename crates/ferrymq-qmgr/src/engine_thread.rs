@@ -4,6 +4,7 @@
 //! position that it depends on is durable (rule U7).
 
 mod admission;
+mod adoption;
 mod background;
 mod browse_pages;
 mod commit;
@@ -502,17 +503,7 @@ impl EngineThread {
                 objects,
                 index,
                 answer,
-            } => {
-                // The engine may have started with newer ones.
-                if index >= self.parts.note.definitions {
-                    self.parts.note.definitions = index;
-                    self.leave_note(commit);
-                    self.step(Input::DefinitionsChanged(objects.clone()));
-                    self.objects.send_replace(objects);
-                }
-                self.adopting.push(answer);
-                self.continue_adoption();
-            }
+            } => self.adopt(objects, index, answer, commit),
             Job::Homes(index) => {
                 self.parts.note.definitions = self.parts.note.definitions.max(index);
                 self.leave_note(commit);
