@@ -256,7 +256,7 @@ fn in_doubt(member: &QueueManagerName, quorum: Quorum) -> Failure {
         )
     } else {
         format!(
-            "member {member} does not answer, and only a majority of the members can tell a producer's first send from a repeat, so {OBJECT} was not stored here; start {member}, send it again with this producer, or name one member in amqp.vhost"
+            "member {member} does not answer, and only a majority of the members can tell a producer's first send from a repeat, so {OBJECT} was not stored here; start {member}, or name one member in amqp.vhost; this producer can send it again now, but after a reconnect that may store it twice"
         )
     })
 }
