@@ -1,7 +1,7 @@
 //! Runs the real replica group, with openraft, its store and snapshots, on a seeded clock, scheduler, network and disk.
 //!
 //! This program compiles the crate's sources again. Their paths `tokio::` and `crate::platform::` lead to [`platform`] here.
-//! `docs/durability.md` lists the faults, the checks and what is not covered.
+//! The workspace's `tests/README.md` lists the faults, the checks and what is not covered.
 
 #![allow(
     dead_code,

@@ -20,6 +20,10 @@ eventually 'ferrymq mqsc -q -f objects.mqsc'
 ferrymq put ORDERS 'backed up'
 mkdir ~/backup
 doc backup/creating-a-backup.1 ' /backup' ' ~/backup'
+doc backup/testing-a-restore.1 ' /backup' ' ~/backup'
+printed ORDERS
+test -d restore-test/metadata
+depth ORDERS 1
 kill -9 $!
 wait $! || true
 rm -r data
