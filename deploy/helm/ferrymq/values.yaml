@@ -30,7 +30,7 @@ uniform: false
 tls:
   # A Secret with ca.crt, and nodeN.crt and nodeN.key for each node. Default: RELEASE-tls.
   secret: ""
-  # Instead, one Secret with tls.crt and tls.key for each pod, as cert-manager writes them. Also set `caConfigMap` or `secret`.
+  # Instead, one Secret with tls.crt and tls.key for each pod, as cert-manager writes them. Also set either `caConfigMap` or `secret`.
   # Otherwise ca.crt comes from the first of these, and its renewal by a new CA splits the cluster.
   podSecrets: []
   # A ConfigMap with the trusted CAs in ca.crt, such as the target of a trust-manager Bundle. The Secrets then need no ca.crt.
@@ -81,7 +81,7 @@ external:
   podHosts: []
   port: 1414
   amqpPort: 5671
-  # ClusterIP is for a TCP proxy of your own.
+  # ClusterIP is for a TCP proxy of your own, and takes no `trafficPolicy`.
   type: LoadBalancer
   # The load balancers' externalTrafficPolicy. Local keeps the clients' addresses; Cluster replaces them with those of Kubernetes nodes.
   # Default: Local at `helm install`, and unchanged at an upgrade. `helm template` cannot tell these apart, and sets none.
@@ -91,7 +91,7 @@ external:
   # Also send the clients of `host` to unready pods, to drain one whose disk is full.
   includeUnready: false
 
-# For the Prometheus Operator.
+# For the Prometheus Operator. `labels` and `secret` need `enabled`.
 serviceMonitor:
   enabled: false
   # The labels by which your Prometheus selects it.
@@ -133,6 +133,7 @@ serviceAccount:
   create: false
   # Default: RELEASE with `create`, and otherwise the namespace's default account.
   name: ""
+  # Only with `create`.
   annotations: {}
 
 nodeSelector: {}

@@ -124,6 +124,29 @@ END
     }
 }
 
+#[test]
+fn the_chart_refuses_a_value_that_it_would_ignore() {
+    let script = r#"
+        render() { helm template mq "$chart" --set "image=ferrymq,$1" 2>&1 >/dev/null; }
+        # refused VALUES FIX: the error names the first value.
+        refused() {
+            if render "$1" >error; then exit 1; fi
+            grep -F "): $(cut -d. -f1,2 <<<"${1%%=*}") " error
+            render "$1,$2"
+        }
+        refused serviceAccount.annotations.role=a,serviceAccount.name=own serviceAccount.create=true
+        refused external.trafficPolicy=Local,external.host=a,external.type=ClusterIP external.type=LoadBalancer
+        refused external.trafficPolicy=Cluster 'external.podHosts={a,b,c}'
+        refused serviceMonitor.labels.team=a serviceMonitor.enabled=true
+        refused serviceMonitor.secret=a serviceMonitor.enabled=true
+        refused 'tls.secret=a,tls.podSecrets={a,b,c},tls.caConfigMap=ca' tls.secret=
+        render tls.secret=a,tls.caConfigMap=ca
+        # The released charts accept these.
+        render 'tls.secret=a,tls.podSecrets={a,b,c},external.annotations.a=b,console.ingress.className=a,join.enabled=false,join.secret=a'
+    "#;
+    run_with("helm", &Home::new(), script);
+}
+
 /// Runs each pod's init container and node as the chart renders them, with the pods' names and paths replaced by local ones.
 const SCALING: &str = r#"
     net=127.$((192 | $$ >> 8 & 63)).$(($$ & 255))

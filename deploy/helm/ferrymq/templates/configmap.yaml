@@ -6,6 +6,9 @@
 {{- if and (.Values.tls.crl).configMap (not (.Values.tls.crl).files) }}
   {{- fail "tls.crl.files must list the keys of tls.crl.configMap" }}
 {{- end }}
+{{- if and .Values.tls.secret .Values.tls.podSecrets .Values.tls.caConfigMap }}
+  {{- fail "tls.secret is not read with both tls.podSecrets and tls.caConfigMap: add its CAs to the ConfigMap, and set tls.secret=\"\"" }}
+{{- end }}
 {{- $initial := include "ferrymq.initialNodes" . | int }}
 apiVersion: v1
 kind: ConfigMap

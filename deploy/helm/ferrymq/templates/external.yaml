@@ -9,6 +9,11 @@
   {{- $_ := set $services (printf "%s-external" $pod) $pod }}
 {{- end }}
 {{- $type := $external.type | default "LoadBalancer" }}
+{{- if and $external.trafficPolicy (ne $type "LoadBalancer") }}
+  {{- fail "external.trafficPolicy needs external.type=LoadBalancer: change the type, or set external.trafficPolicy=\"\"" }}
+{{- else if and $external.trafficPolicy (not $services) }}
+  {{- fail "external.trafficPolicy needs external.host or external.podHosts: name a host, or set external.trafficPolicy=\"\"" }}
+{{- end }}
 {{- $policy := include "ferrymq.trafficPolicy" . }}
 {{- range $name, $pod := $services }}
 ---

@@ -6,4 +6,6 @@ metadata:
   labels: {{ include "ferrymq.labels" . }}
   annotations: {{ .Values.serviceAccount.annotations | default dict | toJson }}
 automountServiceAccountToken: false
+{{- else if (.Values.serviceAccount).annotations }}
+  {{- fail "serviceAccount.annotations needs serviceAccount.create=true: otherwise annotate your own account, and set serviceAccount.annotations=\"\"" }}
 {{- end }}

@@ -32,4 +32,8 @@ spec:
         - action: replace
           targetLabel: job
           replacement: ferrymq/{{ .Release.Namespace }}/{{ .Release.Name }}
+{{- else if $monitor.labels }}
+  {{- fail "serviceMonitor.labels needs serviceMonitor.enabled=true: enable it, or set serviceMonitor.labels=\"\"" }}
+{{- else if $monitor.secret }}
+  {{- fail "serviceMonitor.secret needs serviceMonitor.enabled=true: enable it, or set serviceMonitor.secret=\"\"" }}
 {{- end }}
