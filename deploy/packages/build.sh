@@ -42,8 +42,7 @@ gzip -9n "$share"/man/man1/*.1
 "$binary" completion bash >"$share/bash-completion/completions/ferrymq"
 "$binary" completion zsh >"$share/zsh/site-functions/_ferrymq"
 "$binary" completion fish >"$share/fish/vendor_completions.d/ferrymq.fish"
-# Never list all of deploy/compose, which holds private keys once it has been used.
-tar -C "$source" -c -T "$source/deploy/packages/documents.txt" | tar -C "$share/doc/ferrymq" -x
+"$source/deploy/packages/documents.sh" "$share/doc/ferrymq"
 chmod -R u=rwX,go=rX "$name"
 tar --owner=0 --group=0 --sort=name -czf "$out/$name.tar.gz" "$name"
 

@@ -241,9 +241,31 @@ fn every_link_leads_to_a_file_and_a_heading() {
         "CONTRIBUTING.md",
         "clients/python/README.md",
         "clients/spring-boot/README.md",
+        "tests/README.md",
     ];
+    assert_no_broken_link(pages().into_iter().chain(others.map(repository)));
+}
+
+#[test]
+fn the_packaged_manual_has_no_dead_link() {
+    let home = Home::new();
+    let script = repository("deploy/packages/documents.sh");
+    shell::run(&home, &format!("'{}' 'the manual'", script.display()));
+    let manual = home.directory.path().join("the manual");
+    assert_no_broken_link(files(&manual, "md"));
+    let index = read(manual.join("docs/README.md"));
+    assert_has(&index, "](../clients/python/README.md)");
+    assert_has(&index, "(`CONTRIBUTING.md` in the repository)");
+    // These keep all their links, because users need the examples and the chart.
+    for page in ["applications", "deployment", "getting-started"] {
+        let page = format!("docs/{page}.md");
+        assert_eq!(read(manual.join(&page)), read(repository(&page)));
+    }
+}
+
+fn assert_no_broken_link(pages: impl IntoIterator<Item = PathBuf>) {
     let mut broken = Vec::new();
-    for page in pages().into_iter().chain(others.map(repository)) {
+    for page in pages {
         let text = prose(&page);
         let links = text
             .split("](")

@@ -2,7 +2,7 @@
 
 set -o pipefail
 here=$(dirname "${BASH_SOURCE[0]}")
-tar -C "$REPOSITORY" -c -T "$REPOSITORY/deploy/packages/documents.txt" | tar -x
+"$REPOSITORY/deploy/packages/documents.sh" .
 trap 'tail -n 12 ~/out ~/*.log >&3' EXIT
 . "$here/control_plane.sh"
 

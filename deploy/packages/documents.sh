@@ -1,0 +1,33 @@
+#!/bin/sh
+# Copies the manual and the files that it uses into a directory. A link to any other file of the repository becomes that file's path.
+set -eu
+if [ $# -ne 1 ]; then
+    echo "usage: $0 OUTPUT_DIRECTORY" >&2
+    exit 2
+fi
+mkdir -p "$1"
+out=$(realpath "$1")
+cd "$(dirname "$0")/../.."
+
+# Never list all of cluster-config or deploy/compose, which hold private keys once they have been used.
+set -- LICENSE README.md CHANGELOG.md docs proto \
+    clients/grpcurl clients/python/README.md clients/python/examples/*.py \
+    clients/spring-boot/README.md clients/spring-boot/catalogue.txt clients/spring-boot/pom.xml \
+    clients/spring-boot/queues.mqsc clients/spring-boot/src \
+    cluster-config/*.env cluster-config/*.mqsc cluster-config/*.toml cluster-config/ccdt.json \
+    crates/ferrymq-amqp/CONFORMANCE.md crates/ferrymq-client/examples \
+    deploy/compose/prometheus.yml deploy/docker deploy/grafana deploy/helm deploy/packages/smoke-test.sh \
+    deploy/prometheus deploy/systemd
+cp -R --parents -t "$out" "$@"
+
+for page in $(find "$@" -name '*.md'); do
+    for link in $(grep -oE '\]\([[:alnum:]_./-]+[#)]' "$page" | tr -d ']()#' | sort -u); do
+        target=$(dirname "$page")/$link
+        if [ -e "$target" ] && [ ! -e "$out/$target" ]; then
+            path=$(realpath -s --relative-to=. "$target")
+            old="\($link(#[^)]*)?\)"
+            new="\`$path\` in the repository"
+            sed -i -zE "s,\[($path|${path##*/})\]$old,$new,g; s,\[([^][]*)\]$old,\1 ($new),g" "$out/$page"
+        fi
+    done
+done
