@@ -97,6 +97,8 @@ fn key_of([_, high, low]: Filed) -> Key {
 #[derive(Debug, Default)]
 pub(crate) struct RestingMessages {
     ranks: [Packed<Sequence, Resting>; RANKS],
+    /// Of all ranks. Each put and get asks for it several times.
+    len: usize,
     special: Packed<Sequence, Special>,
     expires_at: Packed<Sequence, Timestamp>,
     aliases: Packed<Sequence, IdAliases>,
@@ -107,9 +109,7 @@ pub(crate) struct RestingMessages {
 
 impl RestingMessages {
     pub(crate) fn len(&self) -> usize {
-        self.ranks
-            .iter()
-            .fold(0, |sum, rank| sum.saturating_add(rank.len()))
+        self.len
     }
 
     pub(crate) fn insert(&mut self, key: Key, entry: &Entry) {
@@ -193,7 +193,9 @@ impl RestingMessages {
         let Some(rank) = self.ranks.get_mut(usize::from(key.rank)) else {
             return;
         };
+        let others = self.len.saturating_sub(rank.len());
         rank.insert(key.sequence, resting);
+        self.len = others.saturating_add(rank.len());
         if is_aliased {
             self.aliases.insert(key.sequence, entry.aliases);
         }
@@ -213,6 +215,7 @@ impl RestingMessages {
             }
             Some((rank, map.remove(sequence)?))
         })?;
+        self.len = self.len.saturating_sub(1);
         let special = if resting.marks & SPECIAL == 0 {
             None
         } else {
