@@ -705,6 +705,9 @@ impl EngineThread {
         self.long_names.update(&self.parts.engine);
         self.parts.condition.note_removals(&self.write_sets);
         commit.submit(&mut self.write_sets, &mut self.gate, &mut self.parts.engine)?;
+        if let Commit::Local(local) = commit {
+            local.defer_deletions(!self.parts.engine.removes_in_bulk() && self.memory.is_ample());
+        }
         let room = commit.room(&self.parts.engine)?;
         self.purge_pace.note_room(room);
         self.put_delay.set_journal(room.slowdown);

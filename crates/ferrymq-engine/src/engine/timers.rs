@@ -44,6 +44,12 @@ impl Engine {
         self.queues.has_purges()
     }
 
+    /// Whether a purge runs, or messages expire faster than the scans remove them.
+    #[must_use]
+    pub fn removes_in_bulk(&self) -> bool {
+        self.is_purging() || self.queues.is_expiry_behind()
+    }
+
     /// While paused, purges neither ask for ticks nor use them. This lets a runtime keep them to the pace of its store.
     pub const fn pause_purges(&mut self, is_paused: bool) {
         self.queues.pause_purges(is_paused);

@@ -58,6 +58,14 @@ impl Queues {
         Some(at.max(self.expiry_scan))
     }
 
+    /// Whether an expired message waits for its scan for more than the usual interval.
+    pub(crate) fn is_expiry_behind(&self) -> bool {
+        let first = self.expiry.first();
+        first.is_some_and(|((at, ..), ())| {
+            at.saturating_add(EXPIRY_SCAN_INTERVAL) < self.expiry_scan
+        })
+    }
+
     /// Keeps the timers running after the clock has gone back.
     pub(crate) fn clamp(&mut self, now: Timestamp) {
         let latest = now.saturating_add(EXPIRY_SCAN_INTERVAL);

@@ -58,6 +58,10 @@ impl EngineMemory {
         engine.admit_puts(self.admission);
     }
 
+    pub(super) fn is_ample(&self) -> bool {
+        self.room.memory().is_ample()
+    }
+
     pub(super) fn note_failure(&self, failure: &Failure) {
         if failure.reason == ReasonCode::STORAGE_NOT_AVAILABLE
             && self.admission != PutAdmission::All

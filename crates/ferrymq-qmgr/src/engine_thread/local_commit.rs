@@ -177,6 +177,10 @@ impl LocalCommit {
         self.storage.copied().map_err(|e| with_causes(&e))
     }
 
+    pub(super) fn defer_deletions(&mut self, defers: bool) {
+        self.storage.defer_deletions(defers);
+    }
+
     pub(super) fn room(&mut self, uncommitted: u64, extra_reserve: u64) -> Result<Room, String> {
         let storage = &mut self.storage;
         storage.set_extra_reserve(extra_reserve);

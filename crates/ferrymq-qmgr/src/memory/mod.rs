@@ -33,6 +33,9 @@ const REFUSE_PERCENT: u64 = 70;
 const HOLD_PERCENT: u64 = 77;
 const CRITICAL_PERCENT: u64 = 85;
 
+/// The room below half the limit that lets a node spend memory on speed.
+const AMPLE_BYTES: u64 = 512 * MIB;
+
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A shortage is over when nothing has been refused for this long.
@@ -165,6 +168,10 @@ impl Memory {
     fn percent(&self, bytes: u64) -> u64 {
         let to_store = self.uncommitted.load(Relaxed) + bytes;
         (self.used() + 2 * to_store) / (self.limit / 100).max(1)
+    }
+
+    pub(crate) fn is_ample(&self) -> bool {
+        self.used() + AMPLE_BYTES < self.limit / 2
     }
 
     pub(crate) fn pressure(&self) -> Pressure {
@@ -305,6 +312,16 @@ mod tests {
             has_stopped_message: false.into(),
             is_short: false.into(),
         })
+    }
+
+    #[test]
+    fn memory_is_ample_only_far_below_half_the_limit() {
+        assert!(!using(0).is_ample());
+        let mut large = Arc::into_inner(using(100)).unwrap();
+        large.limit = 2048 * MIB;
+        assert!(large.is_ample());
+        large.used = (512 * MIB).into();
+        assert!(!large.is_ample());
     }
 
     #[test]

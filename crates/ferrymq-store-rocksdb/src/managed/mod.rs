@@ -109,6 +109,11 @@ impl<L: RecordLog> ManagedStore<L> {
         self.extra_reserve = bytes;
     }
 
+    /// Lets more deletions wait for a checkpoint. That speeds up a drain, and takes up to about 256 MiB of memory.
+    pub fn defer_deletions(&mut self, defers: bool) {
+        self.upkeep.defer_deletions(defers);
+    }
+
     /// Whether a background task is running.
     pub fn is_busy(&self) -> bool {
         self.upkeep.is_running()

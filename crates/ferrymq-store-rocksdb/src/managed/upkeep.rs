@@ -18,6 +18,9 @@ const CHECKPOINT_BYTES_PER_SECOND: f64 = 256.0 * 1024.0 * 1024.0;
 /// Deletions that start a checkpoint. They take far more memory than journal, so the journal's size does not bound them well.
 const DELETIONS_MAX: u64 = 100_000;
 
+/// The same while deletions are deferred. An early checkpoint copies the journal's messages, which a drain would soon remove.
+const DEFERRED_DELETIONS_MAX: u64 = 1_000_000;
+
 /// Pause after a failed checkpoint.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
@@ -67,6 +70,7 @@ pub(super) struct Upkeep {
     is_compaction_paused: bool,
     /// Deletions that wait for a checkpoint, and since when their number is unchanged.
     deletions: (u64, Instant),
+    deletions_max: u64,
     next_maintenance: Instant,
     /// `None` if the row store is never rebuilt.
     next_rebuild: Option<Instant>,
@@ -88,6 +92,7 @@ impl Upkeep {
             failure: None,
             is_compaction_paused: false,
             deletions: (0, now),
+            deletions_max: DELETIONS_MAX,
             next_maintenance: now,
             next_rebuild: Some(now),
         }
@@ -116,6 +121,14 @@ impl Upkeep {
         self.failure.as_ref().map(|(why, _)| why.as_str())
     }
 
+    pub(super) fn defer_deletions(&mut self, defers: bool) {
+        self.deletions_max = if defers {
+            DEFERRED_DELETIONS_MAX
+        } else {
+            DELETIONS_MAX
+        };
+    }
+
     pub(super) fn set_hurry(&self, hurries: bool) {
         self.hurries.store(hurries, Ordering::Relaxed);
     }
@@ -132,7 +145,8 @@ impl Upkeep {
             return Ok(());
         }
         let maintenance = self.maintenance_due(store, space, now);
-        let is_due = store.wants_checkpoint() || store.backlog().deleted_messages >= DELETIONS_MAX;
+        let is_due =
+            store.wants_checkpoint() || store.backlog().deleted_messages >= self.deletions_max;
         if !is_urgent && !is_due && maintenance.is_none() {
             return Ok(());
         }

@@ -1,3 +1,4 @@
+mod deletions;
 mod file_copy;
 mod ingestion;
 mod ranges;

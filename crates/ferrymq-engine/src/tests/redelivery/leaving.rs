@@ -24,6 +24,20 @@ fn asking(report: u32, body: &str, persistence: Persistence) -> crate::Put {
     asks
 }
 
+#[test]
+fn only_a_backlog_of_expired_messages_is_a_bulk_removal() {
+    let mut w = World::new();
+    for _ in 0..=EXPIRED_AT_ONCE {
+        let late = expiring(&w, "late", Persistence::Persistent);
+        w.put(late);
+    }
+    assert!(!w.engine.removes_in_bulk());
+    w.pass(12 * SECOND);
+    assert!(w.engine.removes_in_bulk());
+    w.pass(EXPIRY_PAUSE);
+    assert!(!w.engine.removes_in_bulk());
+}
+
 /// `MQRO_EXCEPTION` after backouts, as at channels: with what was asked for, whether the message is in memory or not.
 #[test]
 fn who_asked_for_it_hears_that_a_message_was_given_up() {
