@@ -170,6 +170,7 @@ impl Server {
         }
         // Other clients do not restore their links after a redirect.
         let mut visit = visit.filter(|_| request.is_qpid_jms());
+        let _entrance = caller.homes().handle().sessions().enter().await;
         let home = Box::pin(client_ids::acquire_home(&caller, request, visit.as_ref())).await;
         // With a failover URL that names its member, the client would try for ever without an error.
         if let (Err(error), None) = (&home, &visit) {

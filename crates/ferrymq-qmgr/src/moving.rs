@@ -17,6 +17,7 @@ use ferrymq_types::{
     Home, HomeChange, HomeKey, HomeState, QueueManagerName, QueueName, ReasonCode,
 };
 use futures::future::{BoxFuture, join_all};
+use tokio::sync::OwnedRwLockWriteGuard;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::info;
 
@@ -24,7 +25,10 @@ use crate::engine_thread::handle::unexpected;
 use crate::homes::Homes;
 use crate::homes::uses::{PAGE, local_uses};
 use crate::movable::Mobility;
+use crate::sessions::Entry;
+use crate::sessions::evacuation::Scope;
 use crate::subscriptions;
+use crate::text::shorten;
 use calls::{Flush, Prepare};
 
 /// How often a failed step is repeated, and queues without a home are checked for messages.
@@ -141,6 +145,15 @@ async fn claim_backlogs(homes: &Homes) -> Result<(), Failure> {
         }
     }
     Ok(())
+}
+
+/// Sends away the AMQP clients whose names are about to move. Keep the result until the names are paused.
+pub(crate) async fn evacuate(homes: &Homes) -> Result<OwnedRwLockWriteGuard<()>, String> {
+    // The move would fail, and they would come back.
+    if let Some(member) = homes.others().into_iter().find(|it| !homes.is_up(it)) {
+        return Err(format!("{member} does not answer"));
+    }
+    homes.handle().sessions().evacuate(Scope::Tied).await
 }
 
 /// Begins to move every name of this member to `heir`. [`run`] completes it.
@@ -268,8 +281,13 @@ fn send<'a>(
             HomeKey::Subscription(name) => {
                 Box::pin(subscriptions::hand_over(replication, handle, name, heir)).await?;
             }
-            HomeKey::ClientId(_) if handle.homes().is_held(key) => {
-                disconnect(homes, |it| matches!(it, Mobility::Unaware));
+            // A client that has arrived since the evacuation. Its session is named by the beginning of its id.
+            HomeKey::ClientId(id) if handle.homes().is_held(key) => {
+                let id = shorten(id, usize::MAX);
+                disconnect(homes, |it| {
+                    matches!(it.mobility(), Mobility::Unaware)
+                        && id.starts_with(&it.status().application)
+                });
             }
             _ => {}
         }
@@ -307,10 +325,10 @@ pub(crate) async fn filled_queues(
 }
 
 /// Cuts the connections of a kind, so that their clients reconnect.
-pub(crate) fn disconnect(homes: &Homes, fits: impl Fn(&Mobility) -> bool) {
+pub(crate) fn disconnect(homes: &Homes, fits: impl Fn(&Entry) -> bool) {
     let sessions = homes.handle().sessions();
     for session in sessions.entries() {
-        if fits(session.mobility()) {
+        if fits(&session) {
             sessions.dismiss(session.status().id);
         }
     }

@@ -1,6 +1,8 @@
 //! The sessions of applications with one queue manager, for `DISPLAY CONN`, `STOP CONN` and application balancing.
 
-use std::collections::BTreeSet;
+pub(crate) mod evacuation;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::{BuildHasher, RandomState};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -14,6 +16,7 @@ use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::movable::Mobility;
+use evacuation::Notice;
 
 /// How long a stopped session may take to end. A client that does not read blocks its stream, and then loses its whole connection.
 const STOP_GRACE: Duration = Duration::from_secs(2);
@@ -27,7 +30,12 @@ pub(crate) struct Sessions {
     running: Mutex<ObjectMap<u64, Arc<Entry>>>,
     /// The movable ones by a keyed hash of their secret, so that the time of a search reveals nothing.
     by_secret: Mutex<BTreeSet<(u64, u64)>>,
+    /// The numbers of each application's sessions, in ascending order.
+    by_application: Mutex<BTreeMap<String, VecDeque<u64>>>,
     hasher: RandomState,
+    /// See [`Self::enter`].
+    entrance: Arc<tokio::sync::RwLock<()>>,
+    evacuating: tokio::sync::Mutex<()>,
     started: AtomicU64,
 }
 
@@ -43,6 +51,7 @@ pub(crate) struct Entry {
     stop: CancellationToken,
     /// Set if the listener can end the session in good order.
     dismissal: OnceLock<CancellationToken>,
+    notice: Notice,
     /// Since when all the messages of a client that is to move have arrived.
     drained: OnceLock<Instant>,
     ended: CancellationToken,
@@ -67,6 +76,12 @@ impl Sessions {
 
     fn by_secret(&self) -> MutexGuard<'_, BTreeSet<(u64, u64)>> {
         self.by_secret
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn by_application(&self) -> MutexGuard<'_, BTreeMap<String, VecDeque<u64>>> {
+        self.by_application
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
     }
@@ -98,10 +113,15 @@ impl Sessions {
             peer,
             stop: CancellationToken::new(),
             dismissal: OnceLock::new(),
+            notice: Notice::default(),
             drained: OnceLock::new(),
             ended: CancellationToken::new(),
         });
         running.insert(entry.status.id, entry.clone());
+        self.by_application()
+            .entry(entry.status.application.clone())
+            .or_default()
+            .push_back(entry.number);
         self.by_secret().extend(self.secret_key(&entry));
         Listed {
             sessions: self.clone(),
@@ -144,11 +164,23 @@ impl Sessions {
 
     /// How many running sessions of the same application were listed before this one.
     pub(crate) fn instances_before(&self, session: &Entry) -> usize {
-        let running = self.snapshot();
-        let earlier = running.values().filter(|it| it.number < session.number);
-        earlier
-            .filter(|it| it.status.application == session.status.application)
-            .count()
+        self.by_application()
+            .get(&session.status.application)
+            .map_or(0, |numbers| {
+                numbers.partition_point(|it| *it < session.number)
+            })
+    }
+
+    fn forget_instance(&self, session: &Entry) {
+        let (mut all, application) = (self.by_application(), &session.status.application);
+        if let Some(numbers) = all.get_mut(application)
+            && let Ok(at) = numbers.binary_search(&session.number)
+        {
+            numbers.remove(at);
+            if numbers.is_empty() {
+                all.remove(application);
+            }
+        }
     }
 
     /// Makes a subscriber reconnect; call it until the subscription is free. The subscriber's puts may wait for the move that waits for
@@ -237,6 +269,10 @@ impl Listed {
         self.entry.dismissal.get_or_init(CancellationToken::new)
     }
 
+    pub(crate) fn notice(&self) -> &Notice {
+        &self.entry.notice
+    }
+
     pub(crate) fn note_drained(&self) {
         self.entry.drained.get_or_init(Instant::now);
     }
@@ -253,6 +289,37 @@ impl Drop for Listed {
         if let Some(key) = self.sessions.secret_key(&self.entry) {
             self.sessions.by_secret().remove(&key);
         }
+        self.sessions.forget_instance(&self.entry);
         self.entry.ended.cancel();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn earlier_instances_are_counted_without_the_list_of_all_sessions() {
+        let sessions = Arc::new(Sessions::default());
+        let [first, other, second, third] =
+            [(9, "a"), (8, "b"), (7, "a"), (6, "a")].map(|(id, name)| {
+                let status = ConnectionStatus {
+                    id,
+                    application: name.to_owned(),
+                    user: String::new(),
+                    channel: None,
+                    address: String::new(),
+                };
+                sessions.list(status, None, Mobility::Fixed)
+            });
+        sessions.running().clear();
+        assert_eq!(sessions.instances_before(&third.entry), 2);
+        drop(second);
+        assert_eq!(
+            [&first, &other, &third].map(|it| sessions.instances_before(&it.entry)),
+            [0, 0, 1]
+        );
+        drop((first, other, third));
+        assert!(sessions.by_application().is_empty());
     }
 }

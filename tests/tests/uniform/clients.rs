@@ -121,5 +121,6 @@ async fn regression_rust_the_command_line_and_jms_see_one_queue_manager() {
             &jms, &mut nodes,
         ))
         .await;
+        jms.run_cases(&endpoint, &["HandOver"]);
     }
 }

@@ -13,6 +13,7 @@ mod presenter;
 mod presettled;
 mod puts;
 mod settlement;
+mod wind_down;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -34,6 +35,7 @@ use jms_sessions::JmsSessions;
 use links::Link;
 use moves::Moves;
 use settlement::Joining;
+use wind_down::WindDown;
 
 const REFUSALS_MAX: usize = 1024;
 
@@ -84,6 +86,7 @@ pub(super) struct Bridge {
     /// Queues that the anonymous producers have asked to be created.
     created: BTreeSet<QueueName>,
     moves: Moves,
+    wind_down: WindDown,
 }
 
 impl Bridge {
@@ -111,6 +114,7 @@ impl Bridge {
             refusals: BTreeMap::new(),
             created: BTreeSet::new(),
             moves: Moves::default(),
+            wind_down: WindDown::default(),
         }
     }
 
@@ -146,7 +150,6 @@ impl Bridge {
                     let pending = Pending::Put {
                         unit: call.put.syncpoint,
                         receipt,
-                        has_token: call.put.token.is_some(),
                     };
                     self.ask(Call::Put(call), pending, caveat);
                     if is_first {
@@ -267,7 +270,7 @@ impl Bridge {
             (Pending::Put { receipt, .. } | Pending::Commit(_, receipt), None) => {
                 peer.settle(receipt, Outcome::Accepted);
             }
-            (Pending::Put { unit, receipt, .. }, Some(error)) => {
+            (Pending::Put { unit, receipt }, Some(error)) => {
                 if let Some(id) = unit {
                     self.note_refusal(id, format!("a send failed with {}", error.description()));
                 }

@@ -30,7 +30,13 @@ struct Holders {
 pub(super) struct ClientId {
     all: Arc<ClientIds>,
     key: Key,
-    _home: Option<Hold>,
+    home: Option<Hold>,
+}
+
+impl ClientId {
+    pub(super) const fn has_home(&self) -> bool {
+        self.home.is_some()
+    }
 }
 
 /// Makes the caller's queue manager the home of a client id that the application has set.
@@ -97,7 +103,7 @@ impl ClientIds {
         Ok(ClientId {
             all: self.clone(),
             key,
-            _home: home,
+            home,
         })
     }
 }

@@ -9,13 +9,14 @@ use ferrymq_amqp::{Command, Error, Event};
 use ferrymq_engine::Failure;
 use futures::future::BoxFuture;
 use tokio::time::{Sleep, sleep};
-use tokio_util::sync::CancellationToken;
+use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
 use super::bridge::{Bridge, Peer};
 use super::client_ids::ClientId;
 use super::wire::Wire;
 use super::{error_of, tell, try_again};
 use crate::application::{AnswerSource, CallSink, End};
+use crate::sessions::evacuation::Scope;
 
 const STOPPED: &str = "the queue manager has stopped on this node";
 
@@ -58,7 +59,9 @@ pub(super) struct Driver {
     last_sends: Option<Pin<Box<Sleep>>>,
     /// Why a connection that the peer has not closed is closing.
     farewell: Option<Error>,
-    _client_id: ClientId,
+    /// `None` once it has completed.
+    dismissal: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
+    client_id: ClientId,
 }
 
 impl Driver {
@@ -74,22 +77,21 @@ impl Driver {
             wants_to_leave: false,
             last_sends: None,
             farewell: None,
+            dismissal: Some(Box::pin(answers.dismissed())),
             bridge,
             sink: Sink::Idle(sink),
             answers,
             phase: Phase::Open,
             pause: None,
-            _client_id: client_id,
+            client_id,
         }
     }
 
     pub(super) async fn run(mut self, wire: &mut Wire, stop: &CancellationToken) {
         let mut stop = pin!(stop.cancelled());
-        let mut dismissed = pin!(self.answers.dismissed());
-        let mut is_dismissed = false;
         let ended = poll_fn(|cx| {
-            if !is_dismissed && dismissed.as_mut().poll(cx).is_ready() {
-                is_dismissed = true;
+            let dismissed = self.dismissal.take_if(|it| it.as_mut().poll(cx).is_ready());
+            if dismissed.is_some() {
                 self.bridge.dismiss();
             }
             if self.phase == Phase::Open && stop.as_mut().poll(cx).is_ready() {
@@ -116,6 +118,7 @@ impl Driver {
         let mut progress = self.take_answers(wire, cx)?;
         progress |= self.phase == Phase::Open && wire.read(cx);
         let events = self.take_events(wire);
+        self.poll_notice(cx);
         progress |= self.phase == Phase::Open && self.poll_move(wire, cx);
         progress |= self.poll_pause(cx);
         let mut peer = Peer::new(wire.connection(), self.answers.caller());
@@ -126,6 +129,16 @@ impl Driver {
         progress |= wire.write(cx);
         self.count(wire, events);
         Ok(progress || events > 0)
+    }
+
+    /// Withholds deliveries while an evacuation waits for this connection.
+    fn poll_notice(&mut self, cx: &Context<'_>) {
+        self.answers.notice().read(cx.waker(), |scope| {
+            let must_leave = scope.is_some_and(|it| {
+                it == Scope::All || self.client_id.has_home() || self.answers.caller().is_tied()
+            });
+            self.bridge.wind_down(must_leave).filter(|_| must_leave)
+        });
     }
 
     /// Begins to close if the connection is to move to another member. Returns whether another round is needed.

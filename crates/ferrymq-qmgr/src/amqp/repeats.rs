@@ -26,8 +26,8 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// A repeat follows the restoration of the links at once. Within this time, no timestamp shows that a send is new.
 const REPEAT_WINDOW: Duration = Duration::from_secs(5);
 
-/// How far a client's clock may be ahead.
-const CLOCK_LEAD: Duration = Duration::from_secs(1);
+/// How far a client's clock may differ from ours.
+const CLOCK_SKEW: Duration = Duration::from_secs(1);
 
 /// The highest number of a session, and of a producer in it, with an opening send. It bounds the cost of a producer for each message.
 const OPENING_NUMBER_MAX: u64 = 32;
@@ -218,6 +218,9 @@ impl Repeats {
     fn quorum(&self, message: &MessageDescriptor, now: Timestamp) -> Quorum {
         match (is_opening(message), message.properties.get("jms.Tms")) {
             (true, _) if self.is_of_group => Quorum::Majority,
+            (true, Some(PropertyValue::Int64(created))) if is_old(*created, now, self.idle) => {
+                Quorum::Majority
+            }
             (true, _) => Quorum::Running,
             (false, Some(PropertyValue::Int64(created))) if is_new(*created, now, self.idle) => {
                 Quorum::Running
@@ -230,7 +233,13 @@ impl Repeats {
 /// Whether both the client's clock and ours show that a message was created after its connection was restored.
 fn is_new(created: i64, now: Timestamp, idle: Duration) -> bool {
     let created = Timestamp::from_millis(u64::try_from(created).unwrap_or(0));
-    idle >= REPEAT_WINDOW && now.since(created) <= idle && created.since(now) <= CLOCK_LEAD
+    idle >= REPEAT_WINDOW && now.since(created) <= idle && created.since(now) <= CLOCK_SKEW
+}
+
+/// Whether a message seems to be older than its connection's links, as a repeat is.
+fn is_old(created: i64, now: Timestamp, idle: Duration) -> bool {
+    let created = u64::try_from(created).ok().filter(|it| *it > 0);
+    created.is_some_and(|it| now.since(Timestamp::from_millis(it)) > idle + CLOCK_SKEW)
 }
 
 /// Whether a message could be the first of a new connection.
@@ -275,6 +284,16 @@ mod tests {
         assert_eq!(
             [0, 94, 95, 101, 102].map(|it| new(it, 5)),
             [false, false, true, true, false]
+        );
+    }
+
+    #[test]
+    fn a_send_from_before_its_links_is_taken_for_a_repeat() {
+        let now = Timestamp::from_millis(100_000);
+        let old = |created: i64| is_old(created * 1000, now, Duration::from_secs(5));
+        assert_eq!(
+            [0, 93, 94, 100, 200].map(old),
+            [false, true, false, false, false]
         );
     }
 

@@ -132,6 +132,12 @@ async fn join_client(homes: &Homes, name: &str, found: &SubscriptionExport) -> R
         && check_movable(homes, name, &to).await.is_ok()
         && let Some(seen) = homes.home_of(&key).filter(|it| it.is_active_on(me))
     {
+        let _entrance = if found.users.is_empty() {
+            None
+        } else {
+            let evacuated = crate::moving::evacuate(homes).await;
+            Some(evacuated.map_err(|why| Failure::home_unavailable(&key, &why))?)
+        };
         homes
             .change(vec![HomeChange::set(
                 key,

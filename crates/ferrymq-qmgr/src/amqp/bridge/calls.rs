@@ -21,7 +21,6 @@ pub(super) enum Pending {
     Put {
         unit: Option<UnitOfWorkId>,
         receipt: Receipt,
-        has_token: bool,
     },
     Fetch(LinkId),
     /// With the confirmations that the consumer waits for.
@@ -134,15 +133,14 @@ impl Calls {
         }
     }
 
-    /// Gives up the puts that neither a transaction nor a token covers.
-    pub(super) fn take_unrepeated_puts(&mut self) -> Vec<Receipt> {
+    /// Gives up the puts outside transactions.
+    pub(super) fn take_untransacted_puts(&mut self) -> Vec<Receipt> {
         let mut receipts = Vec::new();
         for (call, pending) in std::mem::take(&mut self.pending) {
             match pending {
                 Pending::Put {
                     unit: None,
                     receipt,
-                    has_token: false,
                 } => receipts.push(receipt),
                 other => drop(self.pending.insert(call, other)),
             }

@@ -38,6 +38,15 @@ enum Fetch {
     Looks,
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Supply {
+    Open,
+    /// Its connection is about to move.
+    Withheld,
+    /// Its source is served by another member now. It can still settle.
+    Ended,
+}
+
 #[derive(Debug)]
 pub(super) struct Consumer {
     link: LinkId,
@@ -61,6 +70,8 @@ pub(super) struct Consumer {
     buffer: JmsBuffer,
     /// It has waited for a key that it holds, and has fetched nothing since.
     is_stalled: bool,
+    /// Whether it may fetch.
+    supply: Supply,
     measured: Option<Measured>,
 }
 
@@ -114,6 +125,7 @@ impl Consumer {
             unsettled_max: caller.unsettled_max(),
             buffer,
             is_stalled: false,
+            supply: Supply::Open,
             measured: size_max.map(Measured::new),
         }
     }
@@ -137,6 +149,29 @@ impl Consumer {
 
     pub(super) const fn buffer(&mut self) -> &mut JmsBuffer {
         &mut self.buffer
+    }
+
+    /// Stops or resumes its fetches. Returns whether that is a change.
+    pub(super) fn withhold(&mut self, withholds: bool) -> bool {
+        let supply = if withholds {
+            Supply::Withheld
+        } else {
+            Supply::Open
+        };
+        self.supply != Supply::Ended && std::mem::replace(&mut self.supply, supply) != supply
+    }
+
+    pub(super) const fn end_supply(&mut self) {
+        self.supply = Supply::Ended;
+        self.fetch = None;
+    }
+
+    /// The messages that it has not settled or sent. A fetch counts as one.
+    pub(super) fn outstanding(&self) -> usize {
+        let removes = self.measured.as_ref().is_some_and(Measured::awaits_removal);
+        self.unsettled.count() as usize
+            + self.unsent.len()
+            + usize::from(removes || self.fetch.is_some())
     }
 
     /// Offers its keys to a new consumer of its session, unless the two would prefetch side by side from the start.
@@ -328,10 +363,14 @@ impl Consumer {
         }
         let unsettled_max = self.unsettled_max.min(self.buffer.unsettled_max());
         let room = unsettled_max.saturating_sub(self.unsettled.count());
-        let wanted = peer.connection.credit(self.link).min(room);
+        let is_open = self.supply == Supply::Open;
+        let wanted = peer
+            .connection
+            .credit(self.link)
+            .min(if is_open { room } else { 0 });
         let has_message = self.drain_has_message(peer);
         match self.fetch {
-            Some(Fetch::Waits(asked)) if self.drains || asked > self.credit => {
+            Some(Fetch::Waits(asked)) if self.drains || asked > self.credit || !is_open => {
                 self.fetch = Some(Fetch::Interrupted);
                 calls.tell(match self.mode {
                     Mode::Browses(_) => Call::Cancel(self.call),

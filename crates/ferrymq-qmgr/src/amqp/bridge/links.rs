@@ -10,6 +10,7 @@ use ferrymq_types::ReasonCode;
 use super::calls::{Calls, Pending};
 use super::consumer::Consumer;
 use super::presenter::Presenter;
+use super::wind_down::Feed;
 use super::{Bridge, Peer, refused};
 use crate::amqp::{BROWSERS_MAX, names, tell};
 use crate::application::{Answer, Call, Caller, OpenCall, object_name};
@@ -34,6 +35,7 @@ pub(super) struct Link {
     /// It has a temporary destination or a subscription, which another member would lack.
     is_tied: bool,
     is_second_attempt: bool,
+    feed: Feed,
 }
 
 #[derive(Debug)]
@@ -51,6 +53,10 @@ impl Link {
             Part::Consumer(consumer) => Some(consumer),
             _ => None,
         }
+    }
+
+    pub(super) const fn feed(&self) -> Feed {
+        self.feed
     }
 
     pub(super) const fn is_tied(&self) -> bool {
@@ -101,6 +107,7 @@ impl Bridge {
         };
         let link = Link {
             selector_bytes: request.terminus.selector.as_ref().map_or(0, String::len),
+            feed: self.feed(&request.terminus),
             part: Part::Attaching(request),
             handles: Vec::new(),
             durable: None,
@@ -216,7 +223,7 @@ impl Bridge {
     }
 
     /// Whether a queue's address is a temporary one. Clients other than JMS do not say so, and then the name tells.
-    fn is_temporary(&self, address: &Address) -> bool {
+    pub(super) fn is_temporary(&self, address: &Address) -> bool {
         let prefix = self.settings.temporary_name.trim_end_matches('*');
         address.kind != NodeKind::Queue || (!prefix.is_empty() && address.name.starts_with(prefix))
     }

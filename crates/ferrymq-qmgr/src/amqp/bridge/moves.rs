@@ -50,6 +50,10 @@ impl Moves {
         }
     }
 
+    pub(super) fn leave(&mut self, farewell: Error) {
+        self.farewell.get_or_insert(farewell);
+    }
+
     pub(super) fn note_answer(&mut self) {
         if !self.is_in_use {
             self.restored_at = Some(Instant::now());
@@ -153,7 +157,7 @@ impl Bridge {
         let farewell = redirect.unwrap_or_else(|| {
             try_again("the queue manager hands over to another member; connect again")
         });
-        self.moves.farewell.get_or_insert(farewell);
+        self.moves.leave(farewell);
     }
 
     /// Ends the links of a connection that is to move. It is closed with the result, once its calls are answered.
@@ -172,10 +176,10 @@ impl Bridge {
         self.is_qpid_jms
     }
 
-    /// Tells a client whose move is cut short of the unanswered sends that it may not repeat.
+    /// Tells a client whose move is cut short of its unanswered sends. It would not repeat the asynchronous ones, which look like any other.
     pub(in crate::amqp) fn refuse_last_sends(&mut self, peer: &mut Peer<'_>) {
         let text = "the connection had to move while this send waited, so it may not have been stored; send it again if a duplicate does no harm";
-        for receipt in self.calls.take_unrepeated_puts() {
+        for receipt in self.calls.take_untransacted_puts() {
             self.reject(
                 peer,
                 receipt,
@@ -201,7 +205,7 @@ impl Bridge {
             // The home moves. A detach would end a listener silently, and a reconnect restores it.
             Pending::Fetch(link) if self.links.contains_key(link) => {
                 let farewell = try_again(error_of(refusal).description());
-                self.moves.farewell.get_or_insert(farewell);
+                self.reconnect_when_settled(*link, farewell);
             }
             Pending::Attach(link) | Pending::Resume(link, _)
                 if is_elsewhere && self.links.contains_key(link) =>

@@ -17,6 +17,7 @@ use crate::application::read::as_got;
 use crate::application::unit_ids::with_client_id;
 use crate::application::{Answer, Caller, pauses_readers};
 use crate::engine_thread::handle::unexpected;
+use crate::sessions::evacuation::Notice;
 
 /// `MQRC_CONNECTION_STOPPING`. Clients do not reconnect after it.
 const CONNECTION_STOPPING: ReasonCode = ReasonCode::new(2203);
@@ -60,6 +61,10 @@ impl AnswerSource {
     /// Completes when the client is to reconnect. For a listener whose clients cannot ask for the outcome of a call.
     pub(crate) fn dismissed(&self) -> WaitForCancellationFutureOwned {
         self.session.listed.dismissal().clone().cancelled_owned()
+    }
+
+    pub(crate) fn notice(&self) -> &Notice {
+        self.session.listed.notice()
     }
 
     /// The client will send no more messages, so a dismissal may end the session by force.

@@ -20,6 +20,7 @@ use crate::moving::calls::Prepare;
 use crate::moving::{self, cause, outcomes};
 use crate::queue_managers::LocalQueueManager;
 use crate::services::cluster::refused;
+use crate::sessions::evacuation::Scope;
 use crate::subscriptions;
 
 /// A handover ends when nothing has left for this long.
@@ -73,7 +74,7 @@ impl PlacementService {
             warnings.extend(Box::pin(self.keep_name(defined, who)).await);
         }
         let (mut least, mut progress_at) = (u64::MAX, Instant::now());
-        let (mut sent_at, mut problem, mut has_cut) = (progress_at, None, false);
+        let (mut sent_at, mut problem, mut clients) = (progress_at, None, Clients::default());
         while let Some(obstacles) = self.delete_if_unused(local, heir.as_ref()).await? {
             let left = obstacles.iter().map(|obstacle| obstacle.count).sum();
             if left < least {
@@ -89,14 +90,15 @@ impl PlacementService {
                 && sent_at.max(progress_at).elapsed() >= SEND_AFTER
             {
                 let disconnects = progress_at.elapsed() >= DISCONNECT_AFTER;
-                problem = Box::pin(send_rest(&homes, heir, disconnects, &mut has_cut))
+                problem = Box::pin(send_rest(&homes, heir, disconnects, &mut clients))
                     .await
                     .err();
                 sent_at = Instant::now();
+                progress_at += std::mem::take(&mut clients.waited);
             }
             self.pause().await?;
         }
-        if has_cut {
+        if clients.were_cut {
             warnings.push(format!("applications that could not move were disconnected from {name}; their temporary queues have ended, and their non-durable subscriptions miss what is published until they have reconnected"));
         }
         if let Some(heir) = &heir
@@ -161,12 +163,31 @@ async fn check_names(homes: &Homes, heir: &QueueManagerName) -> Result<(), Strin
         .ok_or_else(|| obstacles.join("; "))
 }
 
-/// Sets `has_cut` if applications may be disconnected.
+/// What a hand-over has done about the clients that did not leave by themselves.
+#[derive(Debug, Default)]
+struct Clients {
+    were_cut: bool,
+    /// The time in which they finished their messages. It does not count as a stall.
+    waited: Duration,
+}
+
+impl Clients {
+    async fn wait_for<T>(
+        &mut self,
+        evacuation: impl Future<Output = Result<T, String>>,
+    ) -> Result<T, String> {
+        let started = Instant::now();
+        let entrance = evacuation.await?;
+        self.waited += started.elapsed();
+        Ok(entrance)
+    }
+}
+
 async fn send_rest(
     homes: &Homes,
     heir: &QueueManagerName,
     disconnects: bool,
-    has_cut: &mut bool,
+    clients: &mut Clients,
 ) -> Result<(), String> {
     let me = homes.handle().name();
     if !moving::rows(homes, |it| it.member() == me && it.successor().is_some()).is_empty() {
@@ -176,9 +197,15 @@ async fn send_rest(
     // The default home passes on, so that new names go elsewhere.
     Box::pin(homes.default_home()).await.map_err(cause)?;
     let own = moving::rows(homes, |it| it.member() == me);
-    *has_cut |= homes.handle().callers() > 0
+    clients.were_cut |= homes.handle().callers() > 0
         && own.iter().any(|(key, _)| !matches!(key, HomeKey::Queue(_)));
+    let entrance = if own.is_empty() {
+        None
+    } else {
+        Some(clients.wait_for(moving::evacuate(homes)).await?)
+    };
     Box::pin(moving::begin(homes, heir)).await.map_err(cause)?;
+    drop(entrance);
     // The dead letters of a subscription follow it.
     if !moving::rows(homes, |it| it.member() == me).is_empty() {
         return Ok(());
@@ -192,9 +219,11 @@ async fn send_rest(
         }
     }
     if is_empty && disconnects {
-        *has_cut |= homes.handle().callers() > 0;
+        clients.were_cut |= homes.handle().callers() > 0;
+        let sessions = homes.handle().sessions();
+        let _entrance = clients.wait_for(sessions.evacuate(Scope::All)).await?;
         moving::disconnect(homes, |it| {
-            matches!(it, Mobility::Unaware | Mobility::Movable(_))
+            matches!(it.mobility(), Mobility::Unaware | Mobility::Movable(_))
         });
     }
     Ok(())

@@ -1,0 +1,121 @@
+import static org.junit.jupiter.api.Assertions.assertAll;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import jakarta.jms.*;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.LockSupport;
+import java.util.stream.IntStream;
+import org.apache.qpid.jms.JmsConnectionFactory;
+import org.junit.jupiter.api.Test;
+
+/** Deletes member QM2 of a uniform cluster, behind the exported URL of the group. */
+class HandOver {
+    @Test
+    void aSubscriberThatAlsoPublishesGetsEachMessageOnce() throws Exception {
+        try (Echo plain = new Echo("plain", DeliveryMode.PERSISTENT, "jms.forceAsyncSend=false");
+                Echo fast = new Echo("fast", DeliveryMode.NON_PERSISTENT, "jms.forceAsyncSend=false");
+                Echo forced = new Echo("forced", DeliveryMode.PERSISTENT, "jms.forceAsyncSend=true");
+                Echo busy = new Echo("busy", DeliveryMode.PERSISTENT, "jms.prefetchPolicy.all=20")) {
+            List<Echo> clients = List.of(plain, fast, forced, busy);
+            for (Echo client : clients) {
+                client.advance();
+            }
+            busy.isBusy = true;
+            Node.ferrymq("qmgr", "delete", "QM2", "--hand-over", "--timeout", "2m");
+            busy.isBusy = false;
+            for (Echo client : clients) {
+                client.advance();
+                client.stop();
+            }
+            assertAll(plain::check, fast::check, forced::check, busy::check);
+        }
+    }
+
+    /** Publishes numbers to its own durable subscription, whose home is QM2, and acknowledges them automatically. */
+    private static final class Echo implements AutoCloseable {
+        private final String id;
+        private final Connection connection;
+        private final AtomicInteger sent = new AtomicInteger();
+        private final Map<Integer, Integer> deliveries = new ConcurrentHashMap<>();
+        private final Set<String> errors = ConcurrentHashMap.newKeySet();
+        private final FutureTask<Void> publisher;
+        private volatile boolean isStopped;
+        /** Its listener falls behind, and needs a synchronous send for each message. */
+        private volatile boolean isBusy;
+
+        Echo(String id, int deliveryMode, String option) throws JMSException {
+            this.id = id;
+            String member = System.getenv("AMQP_URL").replace("*UNIFORM", "QM2") + "&jms.clientID=" + id;
+            try (Connection first = new JmsConnectionFactory(member).createConnection()) {
+                subscribe(first.createSession());
+            }
+            connection = Node.connect("jms.clientID=" + id, option);
+            connection.setExceptionListener(error -> errors.add(error.toString()));
+            Session session = connection.createSession();
+            MessageProducer receipts = session.createProducer(session.createTopic(id));
+            subscribe(session).setMessageListener(message -> count(message, receipts));
+            publisher = new FutureTask<>(() -> publish(deliveryMode));
+            new Thread(publisher).start();
+        }
+
+        private MessageConsumer subscribe(Session session) throws JMSException {
+            return session.createDurableConsumer(session.createTopic(id), "echo", "JMSType IS NULL", false);
+        }
+
+        private void count(Message message, MessageProducer receipts) {
+            try {
+                deliveries.merge(Integer.valueOf(message.getBody(String.class)), 1, Integer::sum);
+                if (isBusy) {
+                    LockSupport.parkNanos(50_000_000);
+                    message.setJMSType("receipt");
+                    receipts.send(message);
+                }
+            } catch (JMSException error) {
+                errors.add(error.toString());
+            }
+        }
+
+        private Void publish(int deliveryMode) throws JMSException {
+            Session session = connection.createSession();
+            MessageProducer producer = session.createProducer(session.createTopic(id));
+            producer.setDeliveryMode(deliveryMode);
+            while (!isStopped) {
+                producer.send(session.createTextMessage(String.valueOf(sent.getAndIncrement())));
+                // A backlog slows it down, so that it cannot overload a slow machine.
+                LockSupport.parkNanos(2_000_000 + 200_000L * (sent.get() - deliveries.size()));
+            }
+            return null;
+        }
+
+        /** Waits for a message that has not been sent yet. */
+        void advance() throws Exception {
+            int next = sent.get();
+            Node.eventually(true, () -> publisher.isDone() || deliveries.containsKey(next));
+        }
+
+        void stop() throws Exception {
+            isStopped = true;
+            publisher.get();
+        }
+
+        void check() throws Exception {
+            Node.eventually(true, () -> deliveries.size() == sent.get() || !errors.isEmpty());
+            List<String> wrong = IntStream.range(0, sent.get())
+                    .filter(number -> deliveries.getOrDefault(number, 0) != 1)
+                    .mapToObj(number -> number + " came " + deliveries.getOrDefault(number, 0) + " times")
+                    .toList();
+            assertEquals(List.of(List.of(), Set.of()), List.of(wrong, errors), id);
+        }
+
+        @Override
+        public void close() throws JMSException {
+            isStopped = true;
+            connection.close();
+        }
+    }
+}
