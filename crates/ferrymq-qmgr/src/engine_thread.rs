@@ -249,7 +249,7 @@ struct EngineThread {
     timer: Option<Pin<Box<Sleep>>>,
     purge_pace: PurgePace,
     /// Answered when all queues and subscriptions follow the new definitions.
-    adopting: Vec<oneshot::Sender<()>>,
+    adopting: Vec<oneshot::Sender<adoption::Obsolete>>,
     /// When the last turn of that work ended.
     adopted_at: Option<Instant>,
     put_delay: Arc<PutDelay>,
@@ -499,11 +499,7 @@ impl EngineThread {
                 self.reply((id, Position::ZERO, Err(ReasonCode::NO_MSG_AVAILABLE.into())));
             }
             Job::Input(input) => self.step(input),
-            Job::Definitions {
-                objects,
-                index,
-                answer,
-            } => self.adopt(objects, index, answer, commit),
+            Job::Definitions(new) => self.adopt(new, commit),
             Job::Homes(index) => {
                 self.parts.note.definitions = self.parts.note.definitions.max(index);
                 self.leave_note(commit);

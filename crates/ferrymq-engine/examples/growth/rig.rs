@@ -13,8 +13,8 @@ use ferrymq_engine::{
     Reply, Request, RequestId, Source, TopicName, count_work,
 };
 use ferrymq_objects::{
-    Action, Attributes, Command, Definitions, HomeTable, KeptKind, LocalQueue, ObjectKind, Queue,
-    QueueManager, Usage,
+    Action, Attributes, Command, Definitions, HomeTable, KeptKind, KeptName, LocalQueue,
+    ObjectKind, Queue, QueueManager, TopicTree, Usage, changed_keys,
 };
 use ferrymq_selector::Selector;
 use ferrymq_types::{
@@ -37,7 +37,7 @@ pub(crate) enum Dimension {
     Selectors,
     /// Durable, each with its own topic, home and managed queue; and half as many that commands define.
     Subscriptions,
-    /// Half as many of each kind: dynamic, with a message and a consumer, and with a dead letter.
+    /// Half as many of each kind: dynamic, with a message and a consumer, and with a dead letter. As many topic objects.
     Queues,
     /// Each with a handle and an uncommitted put.
     Connections,
@@ -107,6 +107,17 @@ fn add_queue(definitions: &mut QueueManager, number: u64, usage: Usage) {
     definitions.queues.insert(name, Queue::Local(queue));
 }
 
+fn add_topic(definitions: &mut QueueManager, number: u64) {
+    let named = |it: &str| KeptName::new(KeptKind::Topic, it).expect("a valid name");
+    let (mut topic, text) = (
+        definitions.kept[&named("TOPIC")].clone(),
+        format!("T.{number}"),
+    );
+    (topic.name, topic.id) = (named(&text), ObjectId::new(2_000_000 + number));
+    topic.kept = attributes(ObjectKind::Kept(KeptKind::Topic), &[("TOPICSTR", &text)]);
+    definitions.kept.insert(topic.name.clone(), topic);
+}
+
 pub(crate) fn define(kind: ObjectKind, name: &str, pairs: &[(&str, &str)]) -> Action {
     Action::Define {
         kind,
@@ -127,6 +138,11 @@ fn definitions() -> Definitions {
         queue("BUSY"),
         queue("SMALL"),
         queue("DLQ"),
+        define(
+            ObjectKind::Kept(KeptKind::Topic),
+            "TOPIC",
+            &[("TOPICSTR", "topic")],
+        ),
         Action::AlterQueueManager {
             attributes: dead.into_iter().collect(),
         },
@@ -219,6 +235,7 @@ impl Rig {
                 (0..size).zip([Usage::Normal, Usage::DeadLetter].into_iter().cycle())
             {
                 add_queue(own, number, usage);
+                add_topic(own, number);
             }
         }
         let own = definitions.known_by(&me).expect("it was created");
@@ -265,8 +282,14 @@ impl Rig {
         self.definitions
             .apply(index, &command)
             .expect("a valid command");
-        self.step(row, Input::DefinitionsChanged(self.definitions()));
-        while self.engine.is_adopting_definitions() {
+        // As in the runtime, the engine neither builds the topic tree nor frees what it replaces.
+        let (before, after) = (Arc::clone(self.engine.queue_manager()), self.definitions());
+        if changed_keys(&before.kept, &after.kept).any(|it| it.kind() == KeptKind::Topic) {
+            self.engine.prepare_topics(TopicTree::new(&after));
+        }
+        self.step(row, Input::DefinitionsChanged(after));
+        drop(self.engine.take_obsolete());
+        while self.engine.is_adopting_definitions() || self.engine.is_refiling() {
             self.step(row, Input::Ticked);
         }
     }

@@ -24,7 +24,7 @@ const ABSENT: MessageId = MessageId::new([9; 24]);
 
 /// With `warm_up`, each part first runs untimed: the listings of a large engine empty the processor's caches.
 pub(crate) fn round(rig: &mut Rig, warm_up: bool) {
-    let parts: [fn(&mut Rig); 15] = [
+    let parts: [fn(&mut Rig); 16] = [
         messaging,
         units,
         queues,
@@ -39,6 +39,7 @@ pub(crate) fn round(rig: &mut Rig, warm_up: bool) {
         crate::presence::exchange,
         definitions,
         inherited_definitions,
+        refiling,
         events,
     ];
     for part in parts {
@@ -613,6 +614,40 @@ fn inherited_definitions(rig: &mut Rig) {
         ),
     ] {
         rig.apply(&format!("Input::DefinitionsChanged ({object})"), action);
+        rig.tick();
+    }
+}
+
+/// Changes that reach every message or consumer. The last value of each restores the first state.
+fn refiling(rig: &mut Rig) {
+    let (text, word) = (
+        |it: &str| AttributeValue::text(it),
+        |it: &str| AttributeValue::Word(it.to_owned()),
+    );
+    let row = |keyword: &str| format!("Input::DefinitionsChanged ({keyword})");
+    for (keyword, value) in [
+        ("MSGDLVSQ", word("FIFO")),
+        ("ORDERKEY", text("*")),
+        ("MSGDLVSQ", word("PRIORITY")),
+        ("ORDERKEY", text("")),
+    ] {
+        for queue in ["DEEP", "AWAITED"] {
+            let action = Action::Alter {
+                kind: ObjectKind::LocalQueue,
+                name: queue.into(),
+                attributes: [(keyword, value.clone())].into_iter().collect(),
+            };
+            rig.apply(&row(keyword), action);
+        }
+    }
+    for (keyword, value) in [
+        ("DEADQ", "DEEP"),
+        ("DEADQ", "DLQ"),
+        ("UNICLUS", ""),
+        ("UNICLUS", "C"),
+    ] {
+        let attributes = [(keyword, text(value))].into_iter().collect();
+        rig.apply(&row(keyword), Action::AlterQueueManager { attributes });
         rig.tick();
     }
 }

@@ -15,10 +15,12 @@ impl Catalog {
         self.homes.as_deref()
     }
 
-    /// Returns the names whose homes have changed.
+    /// Returns the names whose homes have changed, or none if there are no homes any more.
+    ///
+    /// The first table is not divided between steps: a put that came before its outbox or its pause could overtake others.
     pub(crate) fn set_homes(&mut self, homes: Option<Arc<HomeTable>>) -> Vec<HomeKey> {
-        let before = std::mem::replace(&mut self.homes, homes.clone()).unwrap_or_default();
-        counted(homes.unwrap_or_default().changed_since(&before))
+        let before = std::mem::replace(&mut self.homes, homes).unwrap_or_default();
+        counted(self.homes.iter().flat_map(|it| it.changed_since(&before)))
             .cloned()
             .collect()
     }

@@ -66,7 +66,13 @@ fn follow_subscription(
             .is_none_or(|it| objects.answers_to(it))
         && catalog.local(&name.queue).is_err()
         && let Some(queue) = record.returning_to().and_then(|it| topics.queue_of(it))
-        && may_put(objects, channel, &put.descriptor, &Origin::local(queue)) == Some(true)
+        && may_put(
+            objects,
+            topics,
+            channel,
+            &put.descriptor,
+            &Origin::local(queue),
+        ) == Some(true)
     {
         name.queue = queue.clone();
     }

@@ -4,7 +4,7 @@ use ferrymq_authority::{
     User, check, is_topic_admitted, needs_of_receiver, records_decide, topic_objects,
     topic_of_alias,
 };
-use ferrymq_objects::{PutAuthority, QueueManager, TopicTree};
+use ferrymq_objects::{PutAuthority, QueueManager};
 use ferrymq_types::{
     ChannelName, FailureRecord, MessageDescriptor, MessageRow, QueueManagerName, ReasonCode,
     Refusal,
@@ -45,12 +45,13 @@ fn refusal_of(record: &FailureRecord) -> Option<Refusal> {
 /// Whether a dead letter may go to the queue that it names.
 pub(crate) fn check_retry(
     objects: &QueueManager,
+    topics: &Topics,
     row: &MessageRow,
     origin: &Origin,
 ) -> Result<(), ReasonCode> {
     let needs_check = origin.reason == Some(ReasonCode::NOT_AUTHORIZED)
         || leads_to_unchecked_topic(objects, &row.descriptor, origin);
-    if !needs_check || is_allowed_now(objects, row, origin) == Some(true) {
+    if !needs_check || is_allowed_now(objects, topics, row, origin) == Some(true) {
         Ok(())
     } else {
         Err(ReasonCode::NOT_AUTHORIZED)
@@ -73,10 +74,11 @@ fn leads_to_unchecked_topic(
 /// Whether a dead letter may be published. Its name may not have led to this topic when it arrived, so every reason needs the check.
 pub(crate) fn check_publication(
     objects: &QueueManager,
+    topics: &Topics,
     row: &MessageRow,
     origin: &Origin,
 ) -> Result<(), ReasonCode> {
-    match is_allowed_now(objects, row, origin) {
+    match is_allowed_now(objects, topics, row, origin) {
         Some(true) => Ok(()),
         Some(false) | None => Err(ReasonCode::NOT_AUTHORIZED),
     }
@@ -95,7 +97,13 @@ pub(crate) fn check_subscriber(
         .filter(|_| origin.elsewhere.is_none());
     if let Some(refusal) = row.descriptor.failure.as_deref().and_then(refusal_of)
         && let Some(queue) = subscriber.and_then(|it| topics.queue_of(it))
-        && may_put(objects, &refusal, &row.descriptor, &Origin::local(queue)) != Some(true)
+        && may_put(
+            objects,
+            topics,
+            &refusal,
+            &row.descriptor,
+            &Origin::local(queue),
+        ) != Some(true)
     {
         return Err(ReasonCode::NOT_AUTHORIZED);
     }
@@ -103,7 +111,12 @@ pub(crate) fn check_subscriber(
 }
 
 /// `None` if the check cannot be repeated, as for a message that another queue manager or an earlier release refused.
-fn is_allowed_now(objects: &QueueManager, row: &MessageRow, origin: &Origin) -> Option<bool> {
+fn is_allowed_now(
+    objects: &QueueManager,
+    topics: &Topics,
+    row: &MessageRow,
+    origin: &Origin,
+) -> Option<bool> {
     if !records_decide(objects) {
         return Some(true);
     }
@@ -117,12 +130,13 @@ fn is_allowed_now(objects: &QueueManager, row: &MessageRow, origin: &Origin) -> 
         // Its body names a further queue, and the engine reads no bodies.
         return None;
     }
-    may_put(objects, &refusal, descriptor, origin)
+    may_put(objects, topics, &refusal, descriptor, origin)
 }
 
 /// Whether the receiver and user in `refusal` may put a message to `origin`; `None` if that cannot be told, as when the channel is gone.
 pub(super) fn may_put(
     objects: &QueueManager,
+    topics: &Topics,
     refusal: &Refusal,
     descriptor: &MessageDescriptor,
     origin: &Origin,
@@ -168,7 +182,7 @@ pub(super) fn may_put(
         &further,
         &descriptor.properties,
         by_context,
-        |topic| topic_objects(&TopicTree::new(objects), topic),
+        |topic| topic_objects(topics.tree(), topic),
     );
     Some(needs.iter().all(|need| {
         let user = if need.of_message_user {

@@ -4,13 +4,14 @@
 //! policies, rules and topic objects reaches them a page in each step. Each of them changes in one step, and the runtime confirms
 //! the change after the last.
 
+use std::fmt::Debug;
 use std::sync::Arc;
 
-use ferrymq_objects::{KeptKind, KeptName, QueueManager, changed_keys};
-use ferrymq_types::QueueName;
+use ferrymq_objects::{KeptKind, KeptName, QueueManager, TopicTree, changed_keys};
+use ferrymq_types::{HomeKey, QueueName, Timestamp};
 
 use super::Engine;
-use crate::api::Step;
+use crate::api::{RequestId, Step};
 use crate::catalog::ChangedQueues;
 use crate::handlers::moves::move_handler;
 use crate::handlers::provisioning::provisioning_handler;
@@ -29,6 +30,10 @@ pub(super) struct Adoption {
     queues: Option<Bookmark<QueueName>>,
     /// Whether that pass also brings new policies or rules.
     has_policies: bool,
+    /// After a change of `UNICLUS`.
+    waiting_gets: Option<Bookmark<RequestId>>,
+    /// Whether the messages of a queue move depends on whether there are homes.
+    moving_queues: Option<Bookmark<QueueName>>,
     overdue: Option<(OverdueBookmark, u64)>,
     defined_subscriptions: Option<Bookmark<KeptName>>,
     unstored_subscriptions: Option<Bookmark<u64>>,
@@ -49,6 +54,9 @@ impl Adoption {
         if has_policies || old != new {
             self.queues = Some(Bookmark::default());
             self.has_policies |= has_policies;
+        }
+        if old.uniform_cluster() != new.uniform_cluster() {
+            self.waiting_gets = Some(Bookmark::default());
         }
         let has_topics =
             changed_keys(&before.kept, &after.kept).any(|name| name.kind() == KeptKind::Topic);
@@ -81,9 +89,52 @@ impl Engine {
     #[must_use]
     pub const fn is_adopting_definitions(&self) -> bool {
         self.adoption.queues.is_some()
+            || self.adoption.waiting_gets.is_some()
+            || self.adoption.moving_queues.is_some()
             || self.adoption.overdue.is_some()
             || self.adoption.defined_subscriptions.is_some()
             || self.adoption.unstored_subscriptions.is_some()
+    }
+
+    /// Spares the next [`crate::Input::DefinitionsChanged`] a pass over all topic objects. `tree` must be that of its definitions.
+    pub fn prepare_topics(&mut self, tree: TopicTree) {
+        self.topics.prepare_tree(tree);
+    }
+
+    /// Takes the large structures that new definitions have replaced, so that another thread can free them.
+    pub fn take_obsolete(&mut self) -> Option<Box<dyn Debug + Send>> {
+        match (
+            self.topics.take_former_tree(),
+            self.redistribution.take_former(),
+        ) {
+            (None, None) => None,
+            both => Some(Box::new(both)),
+        }
+    }
+
+    /// The cluster has homes now, or no longer. The queues among `keys` follow at once.
+    pub(super) fn adopt_homes(&mut self, keys: &[HomeKey], now: Timestamp) {
+        let mut changed = ChangedQueues::default();
+        for key in keys {
+            if let HomeKey::Queue(name) = key {
+                changed.ids.extend(self.catalog.local(name));
+            }
+        }
+        self.adoption.moving_queues = Some(Bookmark::default());
+        self.review_moving_queues(&mut Page::of(ENTRIES_PER_STEP), changed, now);
+    }
+
+    fn review_moving_queues(
+        &mut self,
+        page: &mut Page,
+        mut changed: ChangedQueues,
+        now: Timestamp,
+    ) {
+        advance(&mut self.adoption.moving_queues, |mark| {
+            self.catalog.add_page(page, mark, &mut changed)
+        });
+        self.redistribution
+            .adopt(&self.catalog, &self.queues, &changed.ids, now);
     }
 
     pub(super) fn definitions_changed(&mut self, step: &mut Step<'_>, qmgr: Arc<QueueManager>) {
@@ -121,8 +172,6 @@ impl Engine {
             self.catalog.add_page(page, mark, &mut changed)
         });
         let after = self.catalog.qmgr();
-        let joins_or_leaves =
-            before.attributes.uniform_cluster() != after.attributes.uniform_cluster();
         let members_changed = before.clusters.members != after.clusters.members;
         let gets = self.take_superseded_gets();
         if self.adoption.has_policies {
@@ -150,14 +199,24 @@ impl Engine {
                 .trigger_channel(&self.catalog, step, queue, ChannelCause::Check);
             self.queues.check_trigger(queue, Cause::Changed);
         }
-        let concerned = (!joins_or_leaves).then_some(&changed);
-        self.adopt_uniform_cluster(step.now, concerned, members_changed);
+        self.adopt_uniform_cluster(step.now, &changed, members_changed);
         self.pass_to_heirs(step, gets);
     }
 
     fn run_later_passes(&mut self, step: &mut Step<'_>, page: &mut Page) {
+        // It has a page of its own: until then, moves do not know of these consumers.
+        let knows_gets = advance(&mut self.adoption.waiting_gets, |mark| {
+            let page = &mut Page::of(ENTRIES_PER_STEP);
+            self.redistribution
+                .note_waiting_gets(&self.requests, page, mark, step.now)
+        });
+        if self.adoption.moving_queues.is_some() {
+            self.review_moving_queues(page, ChangedQueues::default(), step.now);
+        }
         let mut passes = std::mem::take(&mut self.adoption);
-        let is_over = passes.queues.is_none()
+        let is_over = knows_gets
+            && passes.queues.is_none()
+            && passes.moving_queues.is_none()
             && advance(&mut passes.overdue, |(mark, count)| {
                 let is_over = self
                     .queues

@@ -332,7 +332,7 @@ impl Engine {
         }
     }
 
-    fn go_on(&mut self, step: &mut Step<'_>, id: RequestId, pending: Pending) {
+    pub(super) fn go_on(&mut self, step: &mut Step<'_>, id: RequestId, pending: Pending) {
         match pending {
             Pending::Get(p) => self.run_get(step, id, p),
             Pending::Browse(p) => self.run_browse(step, id, p),

@@ -17,8 +17,7 @@ impl Engine {
         let changed = self.catalog.set_homes(homes);
         self.adopt_outboxes(&changed, step.now);
         if concerns_all {
-            self.redistribution
-                .adopt(&self.catalog, &self.queues, &self.requests, None, step.now);
+            self.adopt_homes(&changed, step.now);
         }
         for key in &changed {
             if let HomeKey::Queue(name) | HomeKey::Input(name) = key {

@@ -3,9 +3,8 @@
 use ferrymq_types::{ObjectId, QueueName};
 
 use super::Engine;
-use crate::api::{RequestId, Step};
-use crate::queues::KeyScan;
-use crate::requests::{Pending, RowsFor};
+use crate::api::Step;
+use crate::requests::RowsFor;
 
 impl Engine {
     /// Takes the next queue that has no `ORDERKEY` and has given a message with `JMSXGroupID` to one of several consumers. Each queue is
@@ -18,23 +17,10 @@ impl Engine {
         self.queues.check_key_holders(step.now);
         let due: Vec<ObjectId> = self.queues.due_key_scans().collect();
         for queue in due {
-            match self.queues.scan_keys(&self.bodies, queue) {
-                KeyScan::Continues => {}
-                KeyScan::Needs(rows) => {
-                    self.requests
-                        .read_rows(step, RowsFor::Keys(queue), queue, rows);
-                }
-                KeyScan::Done => self.restart_gets(step, queue),
-            }
-        }
-    }
-
-    /// Has every get of a queue search it from the start.
-    fn restart_gets(&mut self, step: &mut Step<'_>, queue: ObjectId) {
-        let gets: Vec<RequestId> = self.requests.restart_gets(queue);
-        for id in gets {
-            if let Some(Pending::Get(p)) = self.requests.resume(&mut self.queues, id) {
-                self.run_get(step, id, p);
+            let rows = self.queues.scan_keys(&self.bodies, queue);
+            if !rows.is_empty() {
+                self.requests
+                    .read_rows(step, RowsFor::Keys(queue), queue, rows);
             }
         }
     }

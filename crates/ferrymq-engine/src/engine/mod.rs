@@ -13,6 +13,7 @@ mod queries;
 mod receiver;
 mod recovery;
 mod redistribution;
+mod refiling;
 mod request_order;
 mod timers;
 mod unstored;
@@ -173,7 +174,7 @@ impl Engine {
                 // A transmission queue may have found no room.
                 queue_admin_handler!(self).adopt_clusters(&mut step);
                 subscription_handler!(self).provide_queues(&mut step);
-                self.adopt_uniform_cluster(now, Some(&ChangedQueues::default()), false);
+                self.adopt_uniform_cluster(now, &ChangedQueues::default(), false);
             }
             Input::ChannelChanged { channel, health } => {
                 move_handler!(self).channel_changed(&mut step, channel, health);
@@ -184,6 +185,9 @@ impl Engine {
             queue_admin_handler!(self).retire(&mut step);
         }
         self.serve(&mut step);
+        if self.queues.has_refiled() {
+            self.follow_refiling(&mut step);
+        }
         self.redistribute(&mut step);
         self.forward(&mut step);
         move_handler!(self).log_dead_arrivals(&mut step);

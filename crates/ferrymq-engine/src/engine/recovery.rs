@@ -11,6 +11,7 @@ use ferrymq_types::{
 
 use super::Engine;
 use crate::api::{Effect, State, Step};
+use crate::catalog::ChangedQueues;
 use crate::entry::{IdAliases, entry_of, length_of};
 use crate::handlers::events::event_handler;
 use crate::handlers::moves::move_handler;
@@ -237,7 +238,11 @@ impl EngineBuilder {
             self.failed,
         );
         queue_admin_handler!(engine).adopt_clusters(&mut step);
-        engine.adopt_uniform_cluster(self.now, None, true);
+        let all = ChangedQueues {
+            ids: engine.queues.iter().map(|q| q.id()).collect(),
+            ..ChangedQueues::default()
+        };
+        engine.adopt_uniform_cluster(self.now, &all, true);
         event_handler!(engine).report_started(&mut step);
         // What failed for the last time when the queue manager ended leaves now, not when somebody comes upon it.
         move_handler!(engine).retry_poison(&mut step);

@@ -25,25 +25,19 @@ impl Engine {
         }
     }
 
-    /// Follows the definitions of some queues, or with `None` of all.
+    /// Follows the definitions of some queues.
     pub(super) fn adopt_uniform_cluster(
         &mut self,
         now: Timestamp,
-        changed: Option<&ChangedQueues>,
+        changed: &ChangedQueues,
         channels_changed: bool,
     ) {
-        let ids = changed.map(|it| &it.ids);
+        let ids = &changed.ids;
         self.forwarding.forget_outboxes(ids);
-        let keys: Vec<HomeKey> = match changed {
-            Some(changed) => changed.names.iter().cloned().map(HomeKey::Queue).collect(),
-            None => {
-                let homes = self.catalog.homes().into_iter().flat_map(|it| it.iter());
-                homes.map(|(key, _)| key).collect()
-            }
-        };
+        let keys = Vec::from_iter(changed.names.iter().cloned().map(HomeKey::Queue));
         self.adopt_outboxes(&keys, now);
         self.redistribution
-            .adopt(&self.catalog, &self.queues, &self.requests, ids, now);
+            .adopt(&self.catalog, &self.queues, ids, now);
         self.redistribution.note_max_depths(&self.queues, ids);
         if channels_changed {
             self.redistribution.adopt_orphans(&self.catalog, now);

@@ -62,6 +62,8 @@ impl Engine {
     }
 
     pub(super) fn tick(&mut self, step: &mut Step<'_>) {
+        // First, because the facts of a step name messages by their places.
+        self.continue_refiling(step);
         self.continue_adoption(step);
         queue_admin_handler!(self).continue_purges(step);
         move_handler!(self).scan_expiry(step);
@@ -75,7 +77,9 @@ impl Engine {
             .look_at_queues(&self.catalog, &self.queues, step);
         self.transactions
             .write_notes(&mut self.journal, &mut self.queues, step);
-        if self.dead_letters.is_poison_retry_due(step.now) {
+        if self.queues.is_retrying_held() {
+            move_handler!(self).retry_poison_page(step);
+        } else if self.dead_letters.is_poison_retry_due(step.now) {
             move_handler!(self).retry_poison(step);
         }
         backout_handler!(self).end_idle_units(step);

@@ -95,11 +95,8 @@ impl Forwarding {
             .then(|| self.reviewed.saturating_add(REVIEW_INTERVAL))
     }
 
-    /// The definitions of these queues have changed; `None` is all. [`Self::adopt`] must follow.
-    pub(crate) fn forget_outboxes(&mut self, queues: Option<&BTreeSet<ObjectId>>) {
-        let Some(queues) = queues else {
-            return self.outboxes.clear();
-        };
+    /// The definitions of these queues have changed. [`Self::adopt`] must follow.
+    pub(crate) fn forget_outboxes(&mut self, queues: &BTreeSet<ObjectId>) {
         for queue in queues {
             self.outboxes.remove(queue);
         }

@@ -136,6 +136,8 @@ impl BrowseHandler<'_> {
             after: from,
             rejected: BTreeSet::new(),
             only: only.and_then(key),
+            order_revision: self.queues.get(queue).map_or(0, |q| q.order_revision()),
+            awaits_order: false,
             handle,
             changes: self.queues.mark_changes(),
             waiting: None,
@@ -167,6 +169,11 @@ impl BrowseHandler<'_> {
                 step.fail(id, Position::ZERO, ReasonCode::Q_DELETED);
                 return Looked::Done(Lock::Ends);
             };
+            p.follow_order(q);
+            if p.awaits_order {
+                self.requests.wait(id, Pending::Browse(p));
+                return Looked::Done(Lock::Stays);
+            }
             let last_change = q.last_change();
             let found = match (p.only, p.walk.as_deref_mut()) {
                 (None, None) => q.find(&p.wanted, p.after, &p.rejected),

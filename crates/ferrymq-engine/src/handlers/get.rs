@@ -167,7 +167,7 @@ impl GetHandler<'_> {
             step.fail(id, Position::ZERO, ReasonCode::Q_DELETED);
             return None;
         };
-        if self.queues.is_scanning_keys(p.queue) {
+        if q.is_reordering() || self.queues.is_scanning_keys(p.queue) {
             self.requests.wait(id, Pending::Get(p));
             return None;
         }
@@ -175,6 +175,7 @@ impl GetHandler<'_> {
         let found = match (p.only, p.walk.as_deref_mut()) {
             (None, None) => q.find(&p.wanted, None, &p.rejected),
             (None, Some(walk)) => {
+                walk.follow_refiling(q);
                 let walked = self.requests.walk_on(
                     (&*self.bodies, &*self.queues),
                     step.now,

@@ -18,7 +18,6 @@ use crate::events::Events;
 use crate::handlers::provisioning::provisioning_handler;
 use crate::journal::Journal;
 use crate::queues::{Cause, Queues};
-use crate::requests::Requests;
 use crate::routes::{Routes, Wish};
 use crate::topics::{Topics, topic_of_alias};
 
@@ -34,7 +33,6 @@ handler! {
         topics: Topics,
         dead_letters: DeadLetters,
         events: Events,
-        requests: Requests,
     }
 }
 

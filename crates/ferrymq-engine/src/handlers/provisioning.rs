@@ -16,7 +16,6 @@ use crate::dead_letters::DeadLetters;
 use crate::events::Events;
 use crate::journal::Journal;
 use crate::queues::{Cause, Queues};
-use crate::requests::Requests;
 
 handler! {
     ProvisioningHandler, provisioning_handler! in provisioning;
@@ -26,7 +25,6 @@ handler! {
         journal: Journal,
         queues: Queues,
         dead_letters: DeadLetters,
-        requests: Requests,
     }
 }
 
@@ -288,10 +286,6 @@ impl ProvisioningHandler<'_> {
         let adopted = self.queues.adopt(self.catalog, definition, attended, now);
         if adopted.attendance_changed {
             self.dead_letters.rescan(id);
-        }
-        if adopted.reordered {
-            self.requests.restart_walks(id);
-            self.requests.reorder_browses(self.queues, id);
         }
         adopted.could_trigger
     }

@@ -12,7 +12,9 @@ impl QueueState {
     /// Whether only its home in the uniform cluster serves it.
     pub(crate) fn needs_home(&self, catalog: &Catalog) -> bool {
         let is_one = |it| catalog.qmgr().is_one_in_cluster(it);
-        (self.is_keyed() || self.is_strict() || self.definition().is_some_and(|it| !it.share))
+        ((self.is_keyed() && self.order_key().is_some())
+            || self.is_strict()
+            || self.definition().is_some_and(|it| !it.share))
             && catalog.homes().is_some()
             && self.definition().is_some_and(is_one)
     }

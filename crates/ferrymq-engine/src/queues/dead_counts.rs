@@ -1,7 +1,6 @@
 //! Counts the dead letters of a queue.
 
 use std::collections::BTreeMap;
-use std::ops::Bound::{Excluded, Unbounded};
 
 use ferrymq_types::{ObjectId, QueueName, ReasonCode, Sequence};
 
@@ -15,9 +14,6 @@ use crate::work::{Bookmark, Page};
 
 /// Bytes of a topic or a subscription's name in the statistics.
 const TEXT_LENGTH_MAX: usize = 256;
-
-/// Entries that are unpacked together.
-const ENTRIES_AT_ONCE: usize = 256;
 
 /// Counts an arrival under `key`, or under `rest` if there are too many keys.
 fn count_arrival<K: Ord>(counts: &mut BTreeMap<K, u64>, key: K, rest: K) {
@@ -117,31 +113,21 @@ impl QueueState {
         totals.bytes = totals.bytes.saturating_sub(entry.length.into());
     }
 
-    /// Starts or stops counting messages without a header, when the queue becomes or ceases to be a dead-letter queue.
-    pub(super) fn count_headerless(&mut self, is_dead_letter_queue: bool) {
-        if std::mem::replace(&mut self.deaths.counts_all, is_dead_letter_queue)
-            == is_dead_letter_queue
-        {
-            return;
-        }
-        // A list of all entries would take many times the memory of a deep queue.
-        let mut from = Unbounded;
-        loop {
-            let some: Vec<_> = self.entries(from).take(ENTRIES_AT_ONCE).collect();
-            if some.is_empty() {
-                return;
+    /// Sets whether messages without a header count. Returns whether that is a change.
+    pub(super) const fn count_headerless(&mut self, is_dead_letter_queue: bool) -> bool {
+        std::mem::replace(&mut self.deaths.counts_all, is_dead_letter_queue) != is_dead_letter_queue
+    }
+
+    /// Applies that setting to a message that came before it.
+    pub(super) fn recount_headerless(&mut self, sequence: Sequence, entry: &Entry) {
+        match self.dead.as_ref().filter(|dead| dead.contains(sequence)) {
+            None => {
+                self.add_dead(sequence, entry, None);
             }
-            for (sequence, entry) in some {
-                from = Excluded(sequence);
-                let has_origin = self
-                    .dead
-                    .as_ref()
-                    .is_some_and(|dead| dead.contains(sequence) && !dead.is_headerless(sequence));
-                if !has_origin {
-                    self.remove_dead(sequence, &entry);
-                    self.add_dead(sequence, &entry, None);
-                }
+            Some(dead) if !self.deaths.counts_all && dead.is_headerless(sequence) => {
+                self.remove_dead(sequence, entry)
             }
+            Some(_) => {}
         }
     }
 }

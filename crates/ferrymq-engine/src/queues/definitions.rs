@@ -16,8 +16,6 @@ use crate::journal::Journal;
 pub(crate) struct Adopted {
     /// Its trigger may be due.
     pub(crate) could_trigger: bool,
-    /// Its delivery order was rebuilt.
-    pub(crate) reordered: bool,
     /// Dead-letter rules apply to it differently.
     pub(crate) attendance_changed: bool,
 }
@@ -102,12 +100,8 @@ impl Queues {
             .by_id
             .entry(id)
             .or_insert_with(|| QueueState::new(id, name.clone()));
-        let reorder = state
-            .definition
-            .as_ref()
-            .is_none_or(|d| d.delivery_sequence != definition.delivery_sequence);
-        let rekey = state.order_key() != definition.order_key()
-            || state.keys.is_some() != definition.order_key().is_some();
+        let (is_new, had_keys) = (state.definition.is_none(), state.is_keyed());
+        let rekey = state.order_key() != definition.order_key() || (is_new && had_keys);
         let mut could_trigger = false;
         let mut attendance_changed = false;
         if state.definition.as_deref() != Some(definition) || state.name.as_str() != name.as_str() {
@@ -128,27 +122,18 @@ impl Queues {
             state.arm_trigger();
         }
         state.arm_performance(catalog.qmgr(), now);
-        if reorder {
-            state.reorder();
-        }
-        state.count_headerless(catalog.qmgr().usage_of(definition) == Usage::DeadLetter);
+        let recounts =
+            state.count_headerless(catalog.qmgr().usage_of(definition) == Usage::DeadLetter);
         self.occupancy.note_dead(state);
-        if state.keeps_expired != keeps_expired {
-            state.keeps_expired = keeps_expired;
-            for (at, sequence) in state.expiring() {
-                if keeps_expired {
-                    self.expiry.remove((at, id, sequence));
-                } else {
-                    self.expiry.insert((at, id, sequence), ());
-                }
-            }
+        if std::mem::replace(&mut state.keeps_expired, keeps_expired) != keeps_expired || recounts {
+            self.reclassify(id);
         }
+        self.set_order(id, definition.delivery_sequence, is_new);
         if rekey {
             self.change_order_key(id);
         }
         Adopted {
-            could_trigger: could_trigger || rekey,
-            reordered: reorder,
+            could_trigger: could_trigger || (rekey && !had_keys),
             attendance_changed,
         }
     }
@@ -189,9 +174,8 @@ impl Queues {
         }
         self.unserved.insert(id);
         // Not served any more: nothing of it expires, and who waits on it learns that it is gone.
-        q.keeps_expired = true;
-        for (at, sequence) in q.expiring() {
-            self.expiry.remove((at, id, sequence));
+        if !std::mem::replace(&mut q.keeps_expired, true) {
+            self.reclassify(id);
         }
         if was_defined {
             Undefined::Kept { name, messages }

@@ -78,20 +78,29 @@ impl Queues {
         if self.expiry_due().is_none_or(|due| due > now) {
             return None;
         }
-        let expired: Vec<(ObjectId, Sequence)> = self
+        let due: Vec<_> = self
             .expiry
             .iter()
             .take_while(|((at, ..), ())| *at <= now)
             .take(EXPIRED_AT_ONCE)
-            .map(|((_, queue, sequence), ())| (queue, sequence))
+            .map(|(filed, ())| filed)
             .collect();
         // A full load means that there may be more: the next scan is due soon then.
-        let pause = if expired.len() < EXPIRED_AT_ONCE {
+        let pause = if due.len() < EXPIRED_AT_ONCE {
             EXPIRY_SCAN_INTERVAL
         } else {
             EXPIRY_PAUSE
         };
         self.expiry_scan = now.saturating_add(pause);
+        let mut expired = Vec::new();
+        for (at, queue, sequence) in due {
+            // The queue has changed its use, and is still being refiled.
+            if self.get(queue).is_some_and(|q| q.keeps_expired) {
+                self.expiry.remove((at, queue, sequence));
+            } else {
+                expired.push((queue, sequence));
+            }
+        }
         Some(expired)
     }
 }

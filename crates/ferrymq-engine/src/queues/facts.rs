@@ -83,10 +83,6 @@ impl Queues {
         self.trigger_checks.pop_first()
     }
 
-    pub(crate) fn wake_browsers(&mut self, queue: ObjectId) {
-        self.browse_again.insert(queue);
-    }
-
     pub(crate) fn next_to_browse_again(&mut self) -> Option<ObjectId> {
         self.browse_again.pop_first()
     }

@@ -338,20 +338,8 @@ impl GroupedMessages {
         self.resting.upcoming(from)
     }
 
-    pub(crate) fn expiring(&self) -> impl Iterator<Item = (Timestamp, Sequence)> {
-        self.resting.expiring()
-    }
-
     pub(crate) fn oldest(&self) -> Option<Timestamp> {
         self.resting.oldest()
-    }
-
-    /// All messages, out of here.
-    pub(crate) fn drain(mut self) -> impl Iterator<Item = (Sequence, Entry)> {
-        let mut resting = std::mem::take(&mut self.resting);
-        let all: Vec<(Sequence, Entry)> = resting.drain().collect();
-        all.into_iter()
-            .map(move |(sequence, entry)| (sequence, self.whole(sequence, entry)))
     }
 }
 

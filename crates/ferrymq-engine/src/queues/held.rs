@@ -229,16 +229,36 @@ impl Queues {
         }
     }
 
-    /// The served or ended queues that have held messages.
-    pub(crate) fn holding(&mut self) -> Vec<ObjectId> {
-        self.holding
-            .retain(|id| self.by_id.get(id).is_some_and(|q| !q.poison.is_empty()));
-        let all = self.holding.iter().copied();
-        all.filter(|id| {
-            self.get(*id)
-                .is_some_and(|q| q.failure_definition().is_some())
-        })
-        .collect()
+    /// Begins a pass over the queues that have held messages.
+    pub(crate) fn begin_retrying_held(&mut self) {
+        self.holding_from = self.holding.first().copied();
+    }
+
+    pub(crate) const fn is_retrying_held(&self) -> bool {
+        self.holding_from.is_some()
+    }
+
+    /// The next served or ended queues of that pass, until they have a page of held messages.
+    pub(crate) fn next_holding(&mut self) -> Vec<ObjectId> {
+        let (mut page, mut room) = (Vec::new(), SELECTION_ROWS_MAX);
+        while room > 0
+            && let Some(id) = self.holding_from
+        {
+            self.holding_from = self
+                .holding
+                .range((Excluded(id), Unbounded))
+                .next()
+                .copied();
+            let q = self.by_id.get(&id).filter(|q| !q.poison.is_empty());
+            room = room.saturating_sub(q.map_or(1, |q| q.poison.len()));
+            match q {
+                Some(q) => page.extend(q.failure_definition().map(|_| id)),
+                None => {
+                    self.holding.remove(&id);
+                }
+            }
+        }
+        page
     }
 
     /// Records why a message is held; the caller reports and journals it. Returns its queue, the message and its earlier record.

@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - A message is on one queue, in one state. Its sequence number is unique in the queue manager.
-//! - The expiry index lists the available and delayed messages that can expire. The delay index lists the delayed ones.
+//! - The expiry index lists the available and delayed messages that can expire, except while their queue is refiled. The delay index lists the delayed ones.
 //! - A queue that loses its definition keeps its messages, but is not served (rule U15).
 //! - This component serves no request and puts no message. It returns or records facts (see `facts`), and the engine acts on them.
 
@@ -34,6 +34,7 @@ mod queue;
 mod read_ahead;
 mod ready_index;
 mod recovery;
+mod refiling;
 mod selector_index;
 mod statistics;
 mod subscription_policy;
@@ -52,6 +53,7 @@ use keys::KeyWork;
 use marks::Lapses;
 use occupancy::Occupancy;
 use purges::Purges;
+use refiling::Refiling;
 use targets::Targets;
 
 pub(crate) use criteria::{Reach, Wanted};
@@ -60,7 +62,7 @@ pub(crate) use definitions::Undefined;
 pub(crate) use dump::{MessageBookmark, dump_item};
 pub(crate) use facts::Woken;
 pub(crate) use held::{EXPIRED, Failed, Leaving};
-pub(crate) use keys::{Holder, KeyScan, Style};
+pub(crate) use keys::{Holder, Style};
 pub(crate) use loop_guard::goes_in_circles;
 pub(crate) use messages::Available;
 pub(crate) use performance::Watched;
@@ -83,7 +85,10 @@ pub(crate) struct Queues {
     retiring: BTreeSet<ObjectId>,
     /// Those that may have held messages.
     holding: BTreeSet<ObjectId>,
+    /// The next of them, while their messages are being tried again.
+    holding_from: Option<ObjectId>,
     purges: Purges,
+    refiling: Refiling,
     /// Messages that can expire now, by time.
     expiry: Packed<(Timestamp, ObjectId, Sequence), ()>,
     /// When expired messages are looked for next.
@@ -148,7 +153,8 @@ impl Queues {
             self.expiry_due(),
             self.redelivery_due(),
             self.key_work_due(),
-            self.purges.is_due().then_some(Timestamp::ZERO),
+            (self.purges.is_due() || self.is_refiling() || self.is_retrying_held())
+                .then_some(Timestamp::ZERO),
         ]
         .into_iter()
         .flatten()

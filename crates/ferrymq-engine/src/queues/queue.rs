@@ -2,7 +2,7 @@
 
 use std::ops::Bound;
 
-use ferrymq_objects::{DeliverySequence, LocalQueue, Redelivery};
+use ferrymq_objects::{LocalQueue, Redelivery};
 use ferrymq_types::{
     Change, ChannelName, ObjectId, Position, Priority, QueueName, Sequence, Subscriber, Timestamp,
 };
@@ -19,6 +19,7 @@ use super::performance::Performance;
 use super::purge_mark::PurgeMark;
 use super::read_ahead::ReadAhead;
 use super::ready_index::RestingMessages;
+use super::refiling::Filing;
 use super::suspects::Suspects;
 use super::trigger::Trigger;
 use super::waiters::Waiters;
@@ -60,7 +61,8 @@ pub(crate) struct QueueState {
     /// Messages that anybody may get, and those of them that are in groups.
     resting: RestingMessages,
     grouped: Option<Box<GroupedMessages>>,
-    /// Set while it has an `ORDERKEY`.
+    pub(super) filing: Filing,
+    /// Set while it has an `ORDERKEY`, and until the keys of a former one are forgotten.
     pub(super) keys: Option<Box<KeyIndex>>,
     pub(super) unordered_reported: bool,
     /// All others: few, since each belongs to a unit of work, a channel or a request, or is damaged or poison.
@@ -134,6 +136,7 @@ impl QueueState {
             purge_mark: None,
             resting: RestingMessages::default(),
             grouped: None,
+            filing: Filing::default(),
             keys: None,
             unordered_reported: false,
             held: Ordered::default(),
@@ -310,15 +313,8 @@ impl QueueState {
     }
 
     pub(crate) fn key(&self, sequence: Sequence, priority: Priority) -> Key {
-        let fifo = self
-            .definition
-            .as_ref()
-            .is_some_and(|d| match d.delivery_sequence {
-                DeliverySequence::Fifo => true,
-                DeliverySequence::Priority => false,
-            });
         Key {
-            rank: if fifo {
+            rank: if sequence <= self.filing.fifo_up_to && self.filing.fifo_up_to > Sequence::ZERO {
                 0
             } else {
                 Priority::MAX.get().saturating_sub(priority.get())
@@ -567,31 +563,20 @@ impl QueueState {
         }
     }
 
-    /// Takes over the available messages of a former `ORDERKEY`.
-    pub(super) fn add_unkeyed(&mut self, messages: RestingMessages) {
-        self.resting.merge(messages);
-    }
-
-    /// Builds the order anew, after `MSGDLVSQ` changed.
-    pub(crate) fn reorder(&mut self) {
-        let mut before = std::mem::take(&mut self.resting);
-        let grouped = self.grouped.take();
-        let keyed = self.keys.as_mut().map(|keys| keys.ready_mut());
-        let mut keyed = keyed.map(std::mem::take).unwrap_or_default();
-        for (sequence, entry) in before.drain().chain(keyed.drain()) {
-            self.recover(sequence, &entry);
+    /// Keeps a message out of the indexes while `change` decides where it belongs. No waiting get is told.
+    pub(super) fn refile(&mut self, sequence: Sequence, change: impl FnOnce(&mut Self)) {
+        if let Some(entry) = self.held.get(sequence).copied() {
+            self.forget_delayed(sequence, &entry);
+            change(self);
+            self.keep_delayed(sequence, &entry);
+            self.track_key(sequence, &entry);
+        } else if let Some(entry) = self.remove_resting(sequence) {
+            change(self);
+            self.place(sequence, entry);
         }
-        for (sequence, entry) in grouped.into_iter().flat_map(|grouped| grouped.drain()) {
-            self.recover(sequence, &entry);
+        if let Some(keys) = &mut self.keys {
+            keys.discard_new_offers();
         }
-        self.recovered();
-        let waits = self
-            .held
-            .iter()
-            .filter(|(_, entry)| entry.state == State::Delayed);
-        self.delayed = waits
-            .map(|(sequence, entry)| self.delayed_key(sequence, entry))
-            .collect();
     }
 
     /// Adds a message that can be had once [`QueueState::recovered`] has been called.
@@ -720,21 +705,6 @@ impl QueueState {
         let keyed = keyed.flat_map(move |keyed| keyed.upcoming(from));
         let others = merged(grouped, keyed, |(key, _)| *key);
         merged(self.resting.upcoming(from), others, |(key, _)| *key)
-    }
-
-    /// The messages that can be had, or will be when they are due, and expire.
-    pub(crate) fn expiring(&self) -> impl Iterator<Item = (Timestamp, Sequence)> {
-        let grouped = self.grouped.iter().flat_map(|grouped| grouped.expiring());
-        let delayed = self.held.iter().filter_map(|(sequence, entry)| {
-            let at = entry.expires_at.filter(|_| entry.state == State::Delayed);
-            Some((at?, sequence))
-        });
-        let keyed = self.keyed().into_iter().flat_map(RestingMessages::expiring);
-        self.resting
-            .expiring()
-            .chain(grouped)
-            .chain(keyed)
-            .chain(delayed)
     }
 
     /// When the oldest message that is available was put: the first of each priority is looked at.

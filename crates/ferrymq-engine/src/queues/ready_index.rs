@@ -420,11 +420,6 @@ impl RestingMessages {
         found.map(|(sequence, _)| sequence).max()
     }
 
-    /// The messages that expire.
-    pub(crate) fn expiring(&self) -> impl Iterator<Item = (Timestamp, Sequence)> {
-        self.expires_at.iter().map(|(sequence, at)| (at, sequence))
-    }
-
     /// When the oldest was put: the first of each priority is looked at.
     pub(crate) fn oldest(&self) -> Option<Timestamp> {
         self.ranks
@@ -432,39 +427,6 @@ impl RestingMessages {
             .filter_map(|rank| rank.first())
             .map(|(_, resting)| resting.put_time())
             .min()
-    }
-
-    /// Adds all messages of another index in the same order of delivery. It moves those of the smaller one.
-    pub(super) fn merge(&mut self, mut other: Self) {
-        if other.len() > self.len() {
-            std::mem::swap(self, &mut other);
-        }
-        for (key, resting) in other.behind(None, |resting| *resting) {
-            self.insert(key, &other.whole(key.sequence, &resting));
-        }
-    }
-
-    /// All messages, out of here.
-    pub(crate) fn drain(&mut self) -> impl Iterator<Item = (Sequence, Entry)> {
-        let all = std::mem::take(self);
-        let Self {
-            ranks,
-            special,
-            expires_at,
-            aliases,
-            ..
-        } = all;
-        ranks.into_iter().flat_map(Packed::into_iter).map({
-            move |(sequence, resting)| {
-                let special = special.get(sequence);
-                let expires_at = expires_at.get(sequence);
-                let aliases = aliases.get(sequence);
-                (
-                    sequence,
-                    entry_of(sequence, &resting, special, expires_at, aliases),
-                )
-            }
-        })
     }
 }
 

@@ -210,12 +210,8 @@ fn can_be_read(queue: &QueueState) -> bool {
 }
 
 impl Redistribution {
-    /// These queues may have a new `MAXDEPTH`; `None` is all.
-    pub(crate) fn note_max_depths(
-        &mut self,
-        queues: &Queues,
-        changed: Option<&BTreeSet<ObjectId>>,
-    ) {
+    /// These queues may have a new `MAXDEPTH`.
+    pub(crate) fn note_max_depths(&mut self, queues: &Queues, changed: &BTreeSet<ObjectId>) {
         let full = &mut self.announcement.full;
         let check = |queue: &QueueState| {
             if !is_full_at(queue, queue.depth()) {
@@ -224,10 +220,10 @@ impl Redistribution {
                 full.insert(queue.id());
             }
         };
-        match changed {
-            Some(ids) => ids.iter().filter_map(|id| queues.get(*id)).for_each(check),
-            None => queues.iter().for_each(check),
-        }
+        changed
+            .iter()
+            .filter_map(|id| queues.get(*id))
+            .for_each(check);
     }
 
     /// Answers `id` once the presence differs from `known`. There is one watcher at a time.

@@ -45,7 +45,7 @@ use announcement::Announcement;
 use demand::Demand;
 use pauses::Pauses;
 use peers::Peers;
-use review::Review;
+use review::{Former, Review};
 use scan::Scans;
 use sharing::Sharing;
 use split_groups::SplitGroups;
@@ -83,6 +83,8 @@ pub(crate) struct Redistribution {
     /// When the last page of the other members' offers was taken over.
     compared_at: Option<Timestamp>,
     counts: BTreeMap<ObjectId, MoveCounts>,
+    /// Until the runtime takes it, to free it on another thread.
+    former: Option<Box<Former>>,
 }
 
 /// How strongly the consumers of a member ask for a message. The fields are in order of importance.

@@ -31,10 +31,6 @@ impl Pauses {
             .retain(|_, (_, since)| is_within(Some(*since), MOVE_PAUSE_MAX, now));
     }
 
-    pub(super) fn queues(&self) -> impl Iterator<Item = ObjectId> {
-        self.arrivals.keys().copied()
-    }
-
     pub(super) fn note_return(&mut self, queue: ObjectId, newest: Sequence) {
         self.arrivals.entry(queue).or_default().returned = newest;
     }

@@ -176,11 +176,6 @@ impl Peers {
         before.keys().for_each(|name| self.renew(name));
     }
 
-    /// The queues that some member offers.
-    pub(super) fn offered(&self) -> impl Iterator<Item = &QueueName> {
-        self.offers.keys()
-    }
-
     /// The queues that suspended members need to empty.
     pub(super) fn draining(&self) -> impl Iterator<Item = &QueueName> {
         self.presences.values().flat_map(|p| &p.draining)

@@ -1,6 +1,7 @@
 //! Follows changes of definitions, consumers and channels, and decides which queues need a scan.
 
-use std::ops::Bound::Unbounded;
+use std::fmt::Debug;
+use std::mem::take;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use super::peers::{Changed, Peers};
 use super::scan::{Purpose, ScanReview};
 use super::sharing::{Sharing, SharingReview, is_within};
 use super::{Redistribution, serves_waiting};
-use crate::api::{Presence, Step};
+use crate::api::{Presence, RequestId, Step};
 use crate::catalog::Catalog;
 use crate::connections::Connections;
 use crate::limits::{MOVE_REST, PRESENCE_INTERVAL};
@@ -20,7 +21,7 @@ use crate::queues::{Equality, Queues, Wanted};
 use crate::requests::{Pending, Requests};
 use crate::routes::Routes;
 use crate::transactions::Transactions;
-use crate::work::{BTreeSet, Page};
+use crate::work::{BTreeSet, Bookmark, Page};
 
 /// The pause between the pages of a review, or of offers. Without it, every request would pay for one.
 const PAGE_PAUSE: Duration = Duration::from_millis(1);
@@ -36,6 +37,9 @@ pub(super) struct Review {
     is_announced: bool,
 }
 
+/// The state that a change of cluster has replaced.
+pub(super) type Former = (Demand, Peers, Sharing, Option<(Timestamp, Box<Review>)>);
+
 /// Why the messages of a queue may have to be judged again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Cause {
@@ -48,13 +52,12 @@ enum Cause {
 }
 
 impl Redistribution {
-    /// Follows the definitions of some queues, or with `None` of all.
+    /// Follows the definitions of some queues. After a join, [`Self::note_waiting_gets`] must follow.
     pub(crate) fn adopt(
         &mut self,
         catalog: &Catalog,
         queues: &Queues,
-        requests: &Requests,
-        changed: Option<&BTreeSet<ObjectId>>,
+        changed: &BTreeSet<ObjectId>,
         now: Timestamp,
     ) {
         let attributes = &catalog.qmgr().attributes;
@@ -63,31 +66,18 @@ impl Redistribution {
         self.is_suspended = (cluster.as_ref()).is_some_and(|c| attributes.suspended.contains(c));
         if cluster != self.cluster {
             self.cluster = cluster;
-            (self.demand, self.peers) = (Demand::default(), Peers::default());
-            self.sharing = Sharing::default();
-            (self.review_at, self.unfinished_review) = (Some(now), None);
-            for (id, pending) in requests.iter() {
-                if let Pending::Get(get) = pending {
-                    self.note_get(get, now);
-                    self.note_miss(get, Some(*id), now);
-                }
-            }
+            self.former = Some(Box::new((
+                take(&mut self.demand),
+                take(&mut self.peers),
+                take(&mut self.sharing),
+                self.unfinished_review.take(),
+            )));
+            self.review_at = Some(now);
         }
         self.peers
             .adopt(catalog, self.is_suspended != was_suspended);
         self.follow_offers(catalog, queues, now);
-        let mut all = changed.cloned().unwrap_or_else(|| {
-            let offered = self
-                .peers
-                .offered()
-                .filter_map(|name| catalog.local(name).ok());
-            let known = self
-                .scans
-                .queues()
-                .chain(self.demand.queues((Unbounded, Unbounded)))
-                .chain(self.counts.keys().copied());
-            offered.chain(known).chain(self.pauses.queues()).collect()
-        });
+        let mut all = changed.clone();
         self.heirs.clear();
         for (queue, heir) in catalog.superseded() {
             self.demand.forget(queue);
@@ -104,6 +94,31 @@ impl Redistribution {
             self.aim(catalog, queues, queue, Cause::Anything);
         }
         self.review_soon(now);
+    }
+
+    /// Notes a page of the gets that began before a join. Returns whether it was the last.
+    pub(crate) fn note_waiting_gets(
+        &mut self,
+        requests: &Requests,
+        page: &mut Page,
+        mark: &mut Bookmark<RequestId>,
+        now: Timestamp,
+    ) -> bool {
+        !self.is_member()
+            || page.visit(
+                mark,
+                |rest| requests.range(rest),
+                |id, pending| {
+                    if let Pending::Get(get) = pending {
+                        self.note_get(get, now);
+                        self.note_miss(get, Some(*id), now);
+                    }
+                },
+            )
+    }
+
+    pub(crate) fn take_former(&mut self) -> Option<impl Debug + Send + use<>> {
+        self.former.take()
     }
 
     /// Notes the transmission queues that have lost their channel.

@@ -178,7 +178,7 @@ impl Scan {
     }
 
     /// The pass finds the marked messages too, in their order.
-    fn start_over(&mut self) {
+    pub(crate) fn start_over(&mut self) {
         self.marked.clear();
         self.begin_pass();
     }
@@ -335,10 +335,6 @@ impl Scans {
         scan.aim(Purpose::Recall, false);
         scan.holds_channel |= holds_channel && scan.next(queue).is_some();
         self.put_back(queue.id(), scan);
-    }
-
-    pub(super) fn queues(&self) -> impl Iterator<Item = ObjectId> {
-        self.by_queue.keys().copied()
     }
 
     pub(super) fn note_available(&mut self, queue: ObjectId, key: Key) {

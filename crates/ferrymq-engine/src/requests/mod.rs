@@ -16,7 +16,7 @@ use ferrymq_types::{ObjectId, Sequence, Timestamp};
 
 use crate::api::{ConnectionId, FetchId, HandleId, RequestId};
 use crate::queues::{Cause, Queues, SelectorIndex};
-use crate::work::{BTreeMap, BTreeSet};
+use crate::work::{BTreeMap, BTreeSet, Rest};
 use fetches::Fetching;
 use selection::{Parked, Walker};
 use sweeps::Sweeps;
@@ -81,6 +81,13 @@ impl Requests {
         self.pending.iter()
     }
 
+    pub(crate) fn range(
+        &self,
+        ids: Rest<RequestId>,
+    ) -> impl Iterator<Item = (&RequestId, &Pending)> {
+        self.pending.range(ids)
+    }
+
     pub(crate) fn count(&self) -> usize {
         self.pending.len()
     }
@@ -109,11 +116,16 @@ impl Requests {
 
     /// The gets and browses of a queue.
     pub(crate) fn of_queue(&self, queue: ObjectId) -> Vec<RequestId> {
-        let all = (queue, RequestId(0))..=(queue, RequestId(u64::MAX));
-        self.pending_by_queue
-            .range(all)
-            .map(|(_, id)| *id)
-            .collect()
+        self.of_queue_from(queue, RequestId(0)).collect()
+    }
+
+    pub(crate) fn of_queue_from(
+        &self,
+        queue: ObjectId,
+        first: RequestId,
+    ) -> impl Iterator<Item = RequestId> {
+        let rest = (queue, first)..=(queue, RequestId(u64::MAX));
+        self.pending_by_queue.range(rest).map(|(_, id)| *id)
     }
 
     pub(crate) fn shift_waits(&mut self, shift: impl Fn(Timestamp) -> Timestamp + Copy) {

@@ -13,7 +13,7 @@ use crate::api::{
 };
 use crate::connections::{BrowseLock, BrowseMove};
 use crate::entry::Key;
-use crate::queues::{Holder, Wanted};
+use crate::queues::{Holder, QueueState, Wanted};
 use crate::work::{BTreeMap, BTreeSet, VecDeque};
 
 /// A request that is not answered yet.
@@ -50,6 +50,10 @@ pub(crate) struct PendingBrowse {
     pub(crate) rejected: BTreeSet<Sequence>,
     /// The message under a cursor: no other.
     pub(crate) only: Option<Key>,
+    /// The [`QueueState::order_revision`] of these places.
+    pub(crate) order_revision: u32,
+    /// It waits until its queue is in a new order.
+    pub(crate) awaits_order: bool,
     /// How far it moves its handle; not if it looks at the message under the cursor.
     pub(crate) moves: Option<BrowseMove>,
     /// Whose cursor moves.
@@ -61,6 +65,17 @@ pub(crate) struct PendingBrowse {
 }
 
 impl PendingBrowse {
+    /// After a change of order, it sees what is behind its cursor now.
+    pub(crate) fn follow_order(&mut self, q: &QueueState) {
+        self.awaits_order = q.is_reordering();
+        if !self.awaits_order && self.order_revision != q.order_revision() {
+            let again = |key: Key| q.key_again(key.sequence);
+            (self.from, self.only) = (self.from.map(again), self.only.map(again));
+            self.order_revision = q.order_revision();
+            self.begin_again();
+        }
+    }
+
     /// Goes on behind a marked message.
     pub(crate) fn pass(&mut self, key: Key) {
         self.after = Some(key);

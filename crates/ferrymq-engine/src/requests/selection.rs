@@ -110,14 +110,6 @@ impl Requests {
         }
     }
 
-    fn restart_parked(&mut self, queue: ObjectId) {
-        let first = (queue, ConnectionId(0), HandleId(0));
-        let last = (queue, ConnectionId(u64::MAX), HandleId(u64::MAX));
-        for (_, parked) in self.parked.range_mut(first..=last) {
-            parked.walk.restart();
-        }
-    }
-
     /// Whether [`Self::note_walks`] has a walk to inform.
     pub(crate) fn has_walks_on(&self, queue: ObjectId) -> bool {
         self.walks.contains_key(&queue)
@@ -228,33 +220,23 @@ impl Requests {
         }
     }
 
-    /// The order of a queue changed: its walks begin anew.
-    pub(crate) fn restart_walks(&mut self, queue: ObjectId) {
-        for id in self.of_queue(queue) {
-            self.inform(id);
-            if let Some(Pending::Get(p)) = self.pending.get_mut(&id)
-                && let Some(walk) = &mut p.walk
-                && !(p.waiting.is_some() && walk.is_at_end())
-            {
-                walk.restart();
+    /// Whether a get or a browse can be resumed after its queue was refiled. The others go on by themselves.
+    pub(crate) fn may_look_again(&self, id: RequestId) -> bool {
+        match self.pending.get(&id) {
+            Some(Pending::Get(p)) => p.fetch.is_none(),
+            Some(Pending::Browse(p)) => {
+                p.awaits_order
+                    || p.waiting
+                        .is_some_and(|(until, _)| self.waits.contains(&(until, id)))
             }
+            Some(
+                Pending::SenderGet(_)
+                | Pending::DeadLetter(_)
+                | Pending::Move(_)
+                | Pending::Retained(_),
+            )
+            | None => false,
         }
-        self.restart_parked(queue);
-    }
-
-    /// Other messages of a queue are within reach now, so all its walks begin anew. Returns the gets that must look again.
-    pub(crate) fn restart_gets(&mut self, queue: ObjectId) -> Vec<RequestId> {
-        self.restart_parked(queue);
-        let mut gets = Vec::new();
-        for id in self.of_queue(queue) {
-            if let Some(Pending::Get(p)) = self.pending.get_mut(&id) {
-                if let Some(walk) = &mut p.walk {
-                    walk.restart();
-                }
-                gets.extend(p.fetch.is_none().then_some(id));
-            }
-        }
-        gets
     }
 
     /// Applies the selector of a request to the rows that it waited for, and resumes it.
@@ -272,24 +254,6 @@ impl Requests {
             pending.walk()?.judge_rows(q, rows, now);
         }
         self.resume(queues, id)
-    }
-
-    /// The order of a queue changed: browses that are under way see what is behind their cursors now.
-    pub(crate) fn reorder_browses(&mut self, queues: &mut Queues, queue: ObjectId) {
-        let Some(q) = queues.get(queue) else {
-            return;
-        };
-        for id in self.of_queue(queue) {
-            if let Some(Pending::Browse(p)) = self.pending.get_mut(&id) {
-                let again = |key: Key| q.key_again(key.sequence);
-                p.from = p.from.map(again);
-                p.only = p.only.map(again);
-                p.begin_again();
-            }
-        }
-        if !q.browsers().is_empty() {
-            queues.wake_browsers(queue);
-        }
     }
 
     /// Has a request continue in the next round.

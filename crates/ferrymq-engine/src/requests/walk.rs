@@ -43,6 +43,8 @@ pub(crate) struct Walk {
     woken_seen: usize,
     /// The number of the last [span of a sweep](super::sweeps) that it knows.
     spans_seen: u64,
+    /// The [`QueueState::revision`] that a get has last seen.
+    revision: u32,
     /// Judgements on rows that are not in memory.
     verdicts: BTreeMap<Sequence, bool>,
     /// Rows that are being read.
@@ -75,6 +77,7 @@ impl Walk {
             behind: BTreeMap::new(),
             woken_seen: 0,
             spans_seen: 0,
+            revision: 0,
             verdicts: BTreeMap::new(),
             reading: None,
             examined: 0,
@@ -90,9 +93,11 @@ impl Walk {
         self.equality.as_ref()
     }
 
-    /// Whether it has passed every message.
-    pub(super) fn is_at_end(&self) -> bool {
-        self.after == Some(Key::LAST) && self.behind.is_empty()
+    /// Starts over if the queue has been refiled.
+    pub(crate) fn follow_refiling(&mut self, q: &QueueState) {
+        if std::mem::replace(&mut self.revision, q.revision()) != q.revision() {
+            self.restart();
+        }
     }
 
     /// Returns the number of the last span that it knew before.

@@ -227,16 +227,6 @@ impl Checked {
                 .or_insert(entry.put_time);
         }
         assert_eq!(q.oldest(), first.into_values().min());
-        let mut expiring: Vec<_> = q.expiring().collect();
-        expiring.sort_by_key(|(_, sequence)| *sequence);
-        let expected = self
-            .model
-            .iter()
-            .filter(|(_, e)| e.state == State::Available);
-        let expected: Vec<_> = expected
-            .filter_map(|(s, e)| Some((e.expires_at?, *s)))
-            .collect();
-        assert_eq!(expiring, expected);
     }
 }
 
@@ -278,7 +268,12 @@ fn inv_o1_o3_the_index_agrees_with_a_naive_one() {
                         DeliverySequence::Fifo => DeliverySequence::Priority,
                         DeliverySequence::Priority => DeliverySequence::Fifo,
                     };
-                    c.queue.reorder();
+                    let order = definition.delivery_sequence;
+                    c.queue.aim_at(order);
+                    while c.queue.is_reordering() {
+                        c.queue.reorder(7);
+                        c.check_find(&mut chance);
+                    }
                 }
                 _ => c.check_find(&mut chance),
             }

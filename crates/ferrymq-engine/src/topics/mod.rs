@@ -30,7 +30,7 @@ use ferrymq_types::{
 use crate::api::{ConnectionId, HandleId, PublisherStatus, SubscriptionStatus, TopicStatus};
 use crate::catalog::Catalog;
 use crate::queues::Queues;
-use crate::work::{BTreeMap, BTreeSet, Bookmark, Page};
+use crate::work::{BTreeMap, BTreeSet, Bookmark, Page, touch};
 use matching::Matcher;
 use promises::Promises;
 use retained::Retained;
@@ -59,6 +59,9 @@ pub(crate) const PUBLICATION_REACH_MAX: usize = 10_000;
 #[derive(Debug)]
 pub(crate) struct Topics {
     tree: TopicTree,
+    /// The runtime builds the next tree and frees the former one, on another thread.
+    next_tree: Option<TopicTree>,
+    former_tree: Option<TopicTree>,
     subscriptions: BTreeMap<u64, Subscription>,
     by_name: BTreeMap<Box<str>, u64>,
     /// Those that a command defined, by their definitions.
@@ -96,6 +99,8 @@ impl Topics {
     pub(crate) fn new(qmgr: &QueueManager) -> Self {
         Self {
             tree: TopicTree::new(qmgr),
+            next_tree: None,
+            former_tree: None,
             subscriptions: BTreeMap::new(),
             by_name: BTreeMap::new(),
             by_object: BTreeMap::new(),
@@ -224,8 +229,28 @@ impl Topics {
         self.retained.recover(queue, sequence, properties);
     }
 
-    pub(crate) fn rebuild_tree(&mut self, catalog: &Catalog) {
-        self.tree = TopicTree::new(catalog.qmgr());
+    pub(crate) const fn tree(&self) -> &TopicTree {
+        &self.tree
+    }
+
+    pub(crate) fn prepare_tree(&mut self, tree: TopicTree) {
+        self.next_tree = Some(tree);
+    }
+
+    /// Installs the prepared tree. Without one, it builds a tree if the topic objects `have_changed`.
+    pub(crate) fn adopt_tree(&mut self, catalog: &Catalog, have_changed: bool) {
+        let build = || {
+            let tree = TopicTree::new(catalog.qmgr());
+            touch(tree.topics().count());
+            tree
+        };
+        if let Some(tree) = self.next_tree.take().or_else(|| have_changed.then(build)) {
+            self.former_tree = Some(std::mem::replace(&mut self.tree, tree));
+        }
+    }
+
+    pub(crate) const fn take_former_tree(&mut self) -> Option<TopicTree> {
+        self.former_tree.take()
     }
 
     /// All rows have been read. Returns those of the subscriptions, which are yet to be made.

@@ -15,6 +15,7 @@ use ferrymq_types::{
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
+use super::adoption::NewDefinitions;
 use super::long_names::LongNames;
 use crate::answers::{Answers, CallTag, Kind};
 use crate::authority_cache::Authorities;
@@ -43,12 +44,7 @@ pub(crate) enum Job {
     /// An input without an answer.
     Input(Input),
     /// The definitions changed; the answer says that the engine has them.
-    Definitions {
-        objects: Arc<QueueManager>,
-        /// Their index in the metadata log.
-        index: u64,
-        answer: oneshot::Sender<()>,
-    },
+    Definitions(NewDefinitions),
     /// The engine has the homes up to this index of the metadata log, so a successor needs them too.
     Homes(u64),
     /// The cluster has enabled this command version.
@@ -398,16 +394,15 @@ impl QueueManagerHandle {
         objects: Arc<QueueManager>,
         index: u64,
     ) -> Result<(), Failure> {
-        let (answer, done) = oneshot::channel();
+        let (new, done) = NewDefinitions::prepare(&self.objects(), objects, index).await;
         self.shared
             .jobs
-            .send(Job::Definitions {
-                objects,
-                index,
-                answer,
-            })
+            .send(Job::Definitions(new))
             .map_err(|_| stopping())?;
-        done.await.map_err(|_| stopping())
+        if let Some(obsolete) = done.await.map_err(|_| stopping())? {
+            tokio::task::spawn_blocking(move || drop(obsolete));
+        }
+        Ok(())
     }
 
     /// Lets the engine store the fields of this command version.

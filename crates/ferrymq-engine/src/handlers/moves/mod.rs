@@ -182,10 +182,19 @@ impl MoveHandler<'_> {
     /// Tries again to move what no queue took, and frees what is poison no more: of each queue a page, and the next one at once if one
     /// of it left.
     pub(crate) fn retry_poison(&mut self, step: &mut Step<'_>) {
+        if self.queues.is_retrying_held() {
+            // Starting over could starve the last queues.
+            return self.dead_letters.retry_poison_at(step.now);
+        }
         self.dead_letters.cancel_poison_retry();
+        self.queues.begin_retrying_held();
+        self.retry_poison_page(step);
+    }
+
+    /// Continues [`Self::retry_poison`] with the next queues.
+    pub(crate) fn retry_poison_page(&mut self, step: &mut Step<'_>) {
         let mut apart = Vec::new();
-        let holding: Vec<ObjectId> = self.queues.holding();
-        for queue in holding {
+        for queue in self.queues.next_holding() {
             let is_served = self.queues.get(queue).is_some_and(|q| !q.has_ended());
             for (sequence, failed) in self.queues.next_held(queue) {
                 let Some(entry) = self.queues.entry(queue, sequence) else {

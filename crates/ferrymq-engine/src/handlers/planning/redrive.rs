@@ -239,7 +239,7 @@ impl PlanningHandler<'_> {
     /// Whether a dead letter may go to its origin although nobody has named that queue.
     pub(super) fn check_return(&self, moving: &Moving, plan: &mut Plan) -> Result<(), ReasonCode> {
         let (objects, row) = (self.catalog.qmgr(), &moving.row);
-        check_retry(objects, row, &moving.origin)
+        check_retry(objects, self.topics, row, &moving.origin)
             .and_then(|()| check_subscriber(objects, self.topics, row, &moving.origin))
             .inspect_err(|_| {
                 let origin = moving.origin.queue.as_ref();

@@ -22,7 +22,6 @@ use crate::handlers::put::set_context;
 use crate::jobs::Jobs;
 use crate::journal::Journal;
 use crate::queues::Queues;
-use crate::requests::Requests;
 use crate::routes::Routes;
 use crate::topics::{PublishedTo, Topics};
 use crate::transactions::Transactions;
@@ -45,7 +44,6 @@ handler! {
         topics: Topics,
         jobs: Jobs,
         dead_letters: DeadLetters,
-        requests: Requests,
     }
 }
 
@@ -61,7 +59,6 @@ handler! {
         queues: Queues,
         routes: Routes,
         dead_letters: DeadLetters,
-        requests: Requests,
     }
 }
 

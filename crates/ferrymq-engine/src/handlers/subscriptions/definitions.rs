@@ -28,9 +28,8 @@ impl SubscriptionHandler<'_> {
         if !changed.is_empty() || old.members != new.members || old.topics != new.topics {
             self.topics.distrust_all(self.catalog);
         }
-        if changed.iter().any(|name| name.kind() == KeptKind::Topic) {
-            self.topics.rebuild_tree(self.catalog);
-        }
+        let has_topics = changed.iter().any(|name| name.kind() == KeptKind::Topic);
+        self.topics.adopt_tree(self.catalog, has_topics);
         let mut concerned = QueueManager::clone(&qmgr);
         let present = changed.iter().filter_map(|name| qmgr.kept.get(*name));
         concerned.kept = present.map(|it| (it.name.clone(), it.clone())).collect();

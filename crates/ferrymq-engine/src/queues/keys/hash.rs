@@ -33,6 +33,11 @@ impl KeyHash {
         Some(Self::of_bytes(text.as_bytes()))
     }
 
+    /// Keeps equal values of successive `ORDERKEY`s apart, so that a new key inherits no holder.
+    pub(super) const fn in_generation(self, generation: u64) -> Self {
+        Self(self.0 ^ generation)
+    }
+
     pub(super) fn of_bytes(bytes: &[u8]) -> Self {
         Self(xxh3_64(bytes))
     }

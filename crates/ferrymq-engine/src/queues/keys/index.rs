@@ -55,6 +55,8 @@ pub(in crate::queues) struct KeyIndex {
     awaited: BTreeSet<Slot>,
     awaited_changed: bool,
     sessions: Sessions,
+    /// Counts the changes of `ORDERKEY`.
+    generation: u64,
     /// The latest [`KeyState::removed_at`], which stands in for the keys that are forgotten.
     removed_at: Position,
 }
@@ -67,6 +69,14 @@ impl KeyIndex {
     /// The caller follows each change with [`Self::track`], [`Self::remove`] or [`Self::rebuild`].
     pub(in crate::queues) const fn ready_mut(&mut self) -> &mut RestingMessages {
         &mut self.ready
+    }
+
+    pub(super) const fn generation(&self) -> u64 {
+        self.generation
+    }
+
+    pub(super) const fn begin_generation(&mut self) {
+        self.generation = self.generation.wrapping_add(1);
     }
 
     pub(super) const fn sessions(&self) -> &Sessions {
@@ -155,6 +165,18 @@ impl KeyIndex {
         self.refresh(slot);
     }
 
+    /// Forgets the key of a message that stays on the queue.
+    pub(super) fn forget(&mut self, sequence: Sequence) {
+        if let Some(state) = self
+            .slot_of(sequence)
+            .and_then(|slot| self.keys.get_mut(slot))
+            && let Some((unit, delivery)) = state.locks.unlock(sequence, false)
+        {
+            self.sessions.settled(unit, delivery, None);
+        }
+        self.remove(sequence, Position::ZERO);
+    }
+
     /// A JMS consumer without a transaction has consumed a message. It keeps that key, and releases the previous one.
     fn acknowledged(&mut self, slot: Slot, unit: UnitOfWorkId, delivery: u64) {
         let before = self.sessions.last_key(unit);
@@ -201,7 +223,7 @@ impl KeyIndex {
         }
     }
 
-    /// Indexes the available messages after a recovery, or a change of the delivery order.
+    /// Indexes the available messages after a recovery.
     pub(in crate::queues) fn rebuild(&mut self) {
         self.ready.file_all();
         for (sequence, slot) in self.slots.iter() {
@@ -218,7 +240,7 @@ impl KeyIndex {
         self.discard_new_offers();
     }
 
-    pub(super) fn discard_new_offers(&mut self) {
+    pub(in crate::queues) fn discard_new_offers(&mut self) {
         self.new_offers = Vec::new();
     }
 

@@ -33,7 +33,6 @@ use sessions::CHECK_INTERVAL;
 
 pub(crate) use claim::{Holder, Style};
 pub(super) use index::KeyIndex;
-pub(crate) use scan::KeyScan;
 
 /// The pending work of all queues.
 #[derive(Debug, Default)]
@@ -52,8 +51,8 @@ impl QueueState {
     }
 
     fn key_hash(&self, descriptor: &MessageDescriptor) -> Option<KeyHash> {
-        self.keys.as_ref()?;
-        KeyHash::of(self.order_key()?, descriptor)
+        let generation = self.keys.as_ref()?.generation();
+        Some(KeyHash::of(self.order_key()?, descriptor)?.in_generation(generation))
     }
 
     pub(crate) const fn is_keyed(&self) -> bool {
@@ -233,9 +232,6 @@ impl Queues {
     }
 
     pub(super) fn key_work_due(&self) -> Option<Timestamp> {
-        if self.due_key_scans().next().is_some() {
-            return Some(Timestamp::ZERO);
-        }
         (!self.key_work.watched.is_empty())
             .then(|| self.key_work.checked_at.saturating_add(CHECK_INTERVAL))
     }

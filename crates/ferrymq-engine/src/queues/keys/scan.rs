@@ -1,4 +1,4 @@
-//! Reads the keys of the messages that are on a queue when its `ORDERKEY` changes. Gets wait until that is done.
+//! Replaces the keys of the messages that are on a queue when its `ORDERKEY` changes. Gets wait until that is done.
 
 use std::ops::Bound::Excluded;
 
@@ -6,7 +6,7 @@ use ferrymq_types::{MessageDescriptor, MessageRow, ObjectId, Sequence};
 
 use crate::bodies::Bodies;
 use crate::limits::SELECTION_ROWS_MAX;
-use crate::queues::{QueueState, Queues};
+use crate::queues::{Cause, QueueState, Queues};
 
 #[derive(Debug, Default)]
 pub(super) struct Scan {
@@ -14,51 +14,46 @@ pub(super) struct Scan {
     /// Later messages have arrived with their keys.
     last: Sequence,
     is_reading: bool,
-}
-
-/// What one page of a scan came to.
-pub(crate) enum KeyScan {
-    Continues,
-    /// These rows must be read, and passed to [`Queues::key_rows_read`].
-    Needs(Vec<Sequence>),
-    /// The gets of the queue must look again.
-    Done,
+    /// The former keys may have held back a trigger.
+    had_keys: bool,
 }
 
 impl QueueState {
-    fn learn_key(&mut self, sequence: Sequence, descriptor: &MessageDescriptor) {
-        if self.entry(sequence).is_some() {
-            self.add_key(sequence, descriptor);
-            // Files it anew.
-            self.change(sequence, |_| {});
+    /// Without its descriptor, the message only loses its former key.
+    fn replace_key(&mut self, sequence: Sequence, descriptor: Option<&MessageDescriptor>) {
+        let key = descriptor.and_then(|it| self.key_hash(it));
+        if key.is_none()
+            && self
+                .keys
+                .as_ref()
+                .is_none_or(|keys| !keys.contains(sequence))
+        {
+            return;
         }
-        if let Some(keys) = &mut self.keys {
-            keys.discard_new_offers();
-        }
+        self.refile(sequence, |q| {
+            if let Some(keys) = &mut q.keys {
+                keys.forget(sequence);
+                if let Some(key) = key {
+                    keys.add(sequence, key);
+                }
+            }
+        });
     }
 }
 
 impl Queues {
-    /// Replaces the index of a queue whose `ORDERKEY` has changed.
+    /// Begins the scan of a queue whose `ORDERKEY` has changed.
     pub(in crate::queues) fn change_order_key(&mut self, queue: ObjectId) {
         let Some(q) = self.by_id.get_mut(&queue) else {
             return;
         };
-        let new = q.order_key().map(|_| Box::default());
-        if let Some(mut old) = std::mem::replace(&mut q.keys, new) {
-            q.add_unkeyed(std::mem::take(old.ready_mut()));
-        }
-        let end = Sequence::new(u64::MAX);
-        let held = q.unavailable().last_before(end).map(|(last, _)| last);
-        if let Some(last) = q.available_up_to(end).max(held) {
-            let scan = self.key_work.scans.entry(queue).or_default();
-            scan.after = if q.keys.is_some() {
-                Sequence::ZERO
-            } else {
-                last
-            };
-            scan.last = last;
-        }
+        let Some(last) = q.last_message() else {
+            q.keys = q.order_key().map(|_| Box::default());
+            return;
+        };
+        let scan = self.key_work.scans.entry(queue).or_default();
+        (scan.after, scan.last, scan.had_keys) = (Sequence::ZERO, last, q.is_keyed());
+        q.keys.get_or_insert_default().begin_generation();
     }
 
     pub(crate) fn is_scanning_keys(&self, queue: ObjectId) -> bool {
@@ -73,7 +68,8 @@ impl Queues {
             .map(|(queue, _)| *queue)
     }
 
-    pub(crate) fn scan_keys(&mut self, bodies: &Bodies, queue: ObjectId) -> KeyScan {
+    /// Scans a page. Returns the rows that must be read, and passed to [`Self::key_rows_read`].
+    pub(crate) fn scan_keys(&mut self, bodies: &Bodies, queue: ObjectId) -> Vec<Sequence> {
         if let (Some(q), Some(scan)) = (
             self.by_id.get_mut(&queue),
             self.key_work.scans.get_mut(&queue),
@@ -88,21 +84,26 @@ impl Queues {
                 scan.after = *last;
                 let mut unread = Vec::new();
                 for sequence in page {
-                    match bodies.get(sequence) {
-                        Some(message) => q.learn_key(sequence, &message.descriptor),
-                        None => unread.push(sequence),
+                    let descriptor = bodies.get(sequence).map(|it| &it.descriptor);
+                    q.replace_key(sequence, descriptor);
+                    if descriptor.is_none() && q.order_key().is_some() {
+                        unread.push(sequence);
                     }
                 }
                 scan.is_reading = !unread.is_empty();
-                return if scan.is_reading {
-                    KeyScan::Needs(unread)
-                } else {
-                    KeyScan::Continues
-                };
+                return unread;
+            }
+            // A queue that lost its definition during the scan may still have messages in the index.
+            if q.order_key().is_none() {
+                q.keys.take_if(|keys| keys.ready().len() == 0);
+            }
+            if scan.had_keys {
+                self.check_trigger(queue, Cause::Changed);
             }
         }
         self.key_work.scans.remove(&queue);
-        KeyScan::Done
+        self.restart_readers(queue);
+        Vec::new()
     }
 
     /// A message whose row cannot be read stays without a key, and the get that meets it reports the damage.
@@ -112,7 +113,7 @@ impl Queues {
         }
         if let Some(q) = self.by_id.get_mut(&queue) {
             for (sequence, row) in rows {
-                q.learn_key(*sequence, &row.descriptor);
+                q.replace_key(*sequence, Some(&row.descriptor));
             }
         }
     }

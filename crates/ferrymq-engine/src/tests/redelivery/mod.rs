@@ -17,6 +17,7 @@ mod living;
 mod moves;
 mod publications;
 mod queue_names;
+mod refiling;
 mod rejecting;
 mod resumption;
 mod routes;
