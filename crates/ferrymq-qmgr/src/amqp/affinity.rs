@@ -5,13 +5,14 @@
 //! gossips it, and all remember that after the entry has gone.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use ferrymq_metadata::gossip::{Entries, Gossip};
 use ferrymq_types::QueueManagerName;
 use tokio::sync::watch;
+use tokio::task::spawn_blocking;
 
 /// The gossip topic. Its keys are digests of container ids, and its values are [`Affinity`].
 const TOPIC: &str = "jms";
@@ -50,33 +51,57 @@ impl Affinity {
 /// The entries of all nodes, and those that have gone.
 #[derive(Debug, Default)]
 struct Memory {
+    /// As of the last [`Memory::update`].
     live: Entries,
     gone: BTreeMap<String, (Affinity, Instant)>,
     /// The oldest first.
     order: VecDeque<(String, Instant)>,
 }
 
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
 impl Memory {
-    fn update(&mut self, live: Entries, now: Instant) {
-        let before = std::mem::replace(&mut self.live, live);
-        if !Entries::ptr_eq(&before, &self.live) {
-            for (key, entry) in before.iter() {
-                if !self.live.contains_key(key)
-                    && let Some(affinity) = Affinity::decode(&entry.value)
-                {
-                    self.gone.insert(key.clone(), (affinity, now));
-                    self.order.push_back((key.clone(), now));
-                }
+    /// Passes over all entries, and holds the lock for one at a time.
+    fn update(this: &Mutex<Self>, live: Entries, now: Instant) {
+        let before = lock(this).live.clone();
+        for (key, entry) in before.iter() {
+            if !live.contains_key(key)
+                && let Some(affinity) = Affinity::decode(&entry.value)
+            {
+                let mut memory = lock(this);
+                memory.gone.insert(key.clone(), (affinity, now));
+                memory.order.push_back((key.clone(), now));
             }
         }
-        while let Some((key, since)) = self.order.front()
-            && (self.order.len() > REMEMBERED_MAX || now.duration_since(*since) > REMEMBERED_FOR)
-        {
-            if self.gone.get(key).is_some_and(|(_, at)| at == since) {
-                self.gone.remove(key);
-            }
-            self.order.pop_front();
+        lock(this).live = live;
+        while lock(this).forget_oldest(now) {}
+    }
+
+    /// Returns whether an entry was too old, or one too many.
+    fn forget_oldest(&mut self, now: Instant) -> bool {
+        let is_full = self.order.len() > REMEMBERED_MAX;
+        let Some((key, since)) = self
+            .order
+            .front()
+            .filter(|it| is_full || now.duration_since(it.1) > REMEMBERED_FOR)
+        else {
+            return false;
+        };
+        if self.gone.get(key).is_some_and(|(_, at)| at == since) {
+            self.gone.remove(key);
         }
+        self.order.pop_front().is_some()
+    }
+
+    /// The last value of an entry, even if no update has noticed yet that it has gone.
+    fn last(&self, key: &str, now: Instant) -> Option<Affinity> {
+        if let Some(entry) = self.live.get(key) {
+            return Affinity::decode(&entry.value);
+        }
+        let (affinity, since) = self.gone.get(key)?;
+        (now.duration_since(*since) <= REMEMBERED_FOR).then(|| affinity.clone())
     }
 }
 
@@ -113,7 +138,7 @@ impl Published {
 pub(super) struct Affinities {
     gossip: Gossip,
     entries: watch::Receiver<Entries>,
-    memory: Mutex<Memory>,
+    memory: Arc<Mutex<Memory>>,
     published: Mutex<Published>,
 }
 
@@ -122,46 +147,37 @@ impl Affinities {
         Self {
             gossip: gossip.clone(),
             entries: gossip.watch(TOPIC),
-            memory: Mutex::default(),
+            memory: Arc::default(),
             published: Mutex::default(),
         }
-    }
-
-    fn memory(&self) -> MutexGuard<'_, Memory> {
-        let mut memory = self.memory.lock().unwrap_or_else(PoisonError::into_inner);
-        memory.update(self.entries.borrow().clone(), Instant::now());
-        memory
-    }
-
-    fn published(&self) -> MutexGuard<'_, Published> {
-        self.published
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Sees every entry, however soon its node fails.
     pub(super) async fn follow(&self) {
         let mut entries = self.entries.clone();
+        entries.mark_changed();
         while entries.changed().await.is_ok() {
-            drop(self.memory());
+            let (memory, live) = (self.memory.clone(), entries.borrow_and_update().clone());
+            // A failure means that the node stops.
+            drop(spawn_blocking(move || Memory::update(&memory, live, Instant::now())).await);
         }
     }
 
     /// The entry that some node publishes now.
     pub(super) fn current(&self, key: &str) -> Option<Affinity> {
-        Affinity::decode(&self.memory().live.get(key)?.value)
+        Affinity::decode(&self.entries.borrow().get(key)?.value)
     }
 
     /// An entry that has gone. It is published again, for the nodes that have restarted since.
     pub(super) fn recall(&self, key: &str) -> Option<Affinity> {
-        let affinity = self.memory().gone.get(key)?.0.clone();
+        let affinity = lock(&self.memory).last(key, Instant::now())?;
         self.publish(key, &affinity, 0);
         Some(affinity)
     }
 
     /// Publishes an entry, until each of these further `connections` is released. Returns false at [`PUBLISHED_MAX`].
     pub(super) fn publish(&self, key: &str, affinity: &Affinity, connections: usize) -> bool {
-        let mut published = self.published();
+        let mut published = lock(&self.published);
         let before = published
             .entries
             .get(key)
@@ -175,7 +191,7 @@ impl Affinities {
     }
 
     pub(super) fn release(&self, key: &str) {
-        let mut published = self.published();
+        let mut published = lock(&self.published);
         if let Some(&(connections, changed)) = published.entries.get(key) {
             published.set(key, connections.saturating_sub(1), changed);
         }
@@ -183,7 +199,7 @@ impl Affinities {
 
     /// Withdraws the entries that have lingered.
     pub(super) fn sweep(&self) {
-        let (mut published, now) = (self.published(), Instant::now());
+        let (mut published, now) = (lock(&self.published), Instant::now());
         while let Some(key) = published.pop_lingered(now) {
             self.gossip.publish(TOPIC, &key, None);
         }
@@ -212,20 +228,32 @@ mod tests {
 
     #[test]
     fn the_last_member_of_a_connection_is_remembered_for_ten_minutes_after_its_entry_has_gone() {
-        let (mut memory, start) = (Memory::default(), Instant::now());
-        let mut at = |seconds, value: Option<&'static str>| {
+        let (memory, start) = (Mutex::default(), Instant::now());
+        let at = |seconds, value: Option<&'static str>| {
             let entry = value.map(|it| ("key".to_owned(), Entry::new(1, it.into())));
-            memory.update(
+            Memory::update(
+                &memory,
                 Entries::new(entry.into_iter().collect()),
                 start + Duration::from_secs(seconds),
             );
-            memory.gone.get("key").map(|(it, _)| it.member.to_string())
+            lock(&memory)
+                .gone
+                .get("key")
+                .map(|(it, _)| it.member.to_string())
         };
         assert_eq!(at(0, Some("QM1 0")), None);
         assert_eq!(at(1, None).as_deref(), Some("QM1"));
         at(2, Some("QM2 1"));
+        // A connect runs no update, and must still find the latest member.
+        let last = |seconds| {
+            lock(&memory)
+                .last("key", start + Duration::from_secs(seconds))
+                .map(|it| it.hops)
+        };
+        assert_eq!(last(3), Some(1));
         assert_eq!(at(300, None).as_deref(), Some("QM2"));
         assert_eq!(at(900, None).as_deref(), Some("QM2"));
+        assert_eq!([last(900), last(901)], [Some(1), None]);
         assert_eq!(at(901, None), None);
     }
 }
