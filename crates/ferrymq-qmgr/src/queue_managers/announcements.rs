@@ -10,7 +10,7 @@ use ferrymq_types::{QueueManagerName, Timestamp};
 use super::QueueManagers;
 use crate::host::Host;
 
-/// Its keys are the names of queue managers. A value changes with each run, and when a deletion closes or reopens the queue manager.
+/// Its keys are the names of queue managers. A value is the start time, which tells one run from the next.
 const TOPIC: &str = "running";
 
 /// Runs from the start of the node's listener until the node ends.
@@ -29,30 +29,23 @@ pub(crate) fn is_running(host: &Host, name: &QueueManagerName) -> bool {
 }
 
 async fn announce(queue_managers: &QueueManagers) {
-    let host = queue_managers.host();
-    let (gossip, mut applied, mut count) = (host.gossip(), host.metadata().watch(), 0_u64);
+    let gossip = queue_managers.host().gossip();
     let mut changes = queue_managers.role_changes();
-    let mut announced: BTreeMap<QueueManagerName, (Timestamp, bool)> = BTreeMap::new();
+    let mut announced: BTreeMap<QueueManagerName, Timestamp> = BTreeMap::new();
     loop {
         let mut before = std::mem::take(&mut announced);
         for local in queue_managers.all_local() {
             let (name, started) = (local.handle.name(), local.handle.started());
-            let state = (started, host.is_closed(&local.handle.objects()));
-            if before.remove(name) != Some(state) {
-                count += 1;
-                let value = [started.as_millis().to_be_bytes(), count.to_be_bytes()].concat();
-                gossip.publish(TOPIC, name.as_str(), Some(Bytes::from(value)));
+            if before.remove(name) != Some(started) {
+                let value = Bytes::copy_from_slice(&started.as_millis().to_be_bytes());
+                gossip.publish(TOPIC, name.as_str(), Some(value));
             }
-            announced.insert(name.clone(), state);
+            announced.insert(name.clone(), started);
         }
         for name in before.keys() {
             gossip.publish(TOPIC, name.as_str(), None);
         }
-        let changed = tokio::select! {
-            changed = changes.changed() => changed,
-            changed = applied.changed() => changed,
-        };
-        if changed.is_err() {
+        if changes.changed().await.is_err() {
             return;
         }
     }

@@ -1,6 +1,5 @@
 //! Tests of the application API: a real engine and store in this process, and no listener.
 
-mod announcements;
 mod application;
 mod browse_pages;
 mod homes;

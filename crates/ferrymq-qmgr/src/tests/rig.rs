@@ -27,7 +27,7 @@ use crate::security::{self, Arrival};
 use crate::{dev, run};
 
 /// Only a failing test waits this long.
-pub(super) const PATIENCE: Duration = Duration::from_secs(120);
+const PATIENCE: Duration = Duration::from_secs(120);
 
 /// The channels ALICE and BOB run as these users. Both may use Q; only alice may use PRIVATE.
 const OBJECTS: &str = "\
@@ -101,10 +101,6 @@ impl Rig {
             last_port: AtomicU16::new(0),
             _directory: directory,
         }
-    }
-
-    pub(super) fn node(&self) -> &Node {
-        &self.node
     }
 
     pub(super) async fn stop(self) {
