@@ -8,6 +8,7 @@ use ferrymq_engine::{Failure, QueueStatistics};
 use ferrymq_mqsc::Command;
 use ferrymq_objects::{Queue, QueueManager, RETAINED_QUEUE, Usage};
 use ferrymq_types::{HomeKey, QueueManagerName, QueueName, ReasonCode};
+use futures::future::join_all;
 use tokio::time::{Instant, timeout};
 use tonic::Status;
 
@@ -34,6 +35,9 @@ const DISCONNECT_AFTER: Duration = Duration::from_secs(10);
 
 /// How long one round sends from a queue.
 const SEND_MAX: Duration = Duration::from_secs(5);
+
+/// Each queue with a busy consumer takes all of [`SEND_MAX`], so they must not take turns.
+const SENT_AT_ONCE: usize = 256;
 
 fn cannot(name: &QueueManagerName, why: &str) -> Status {
     let text = format!("{name} cannot hand over: {why}. Then repeat the command");
@@ -210,14 +214,7 @@ async fn send_rest(
     if !moving::rows(homes, |it| it.member() == me).is_empty() {
         return Ok(());
     }
-    let mut is_empty = true;
-    for (name, queue) in moving::filled_queues(homes).await.map_err(cause)? {
-        if !is_expendable(name.as_str()) && queue.usage != Usage::Transmission {
-            let is_sent = timeout(SEND_MAX, send_queue(homes, heir, &name, &queue)).await;
-            // A consumer here may hold the rest.
-            is_empty &= is_sent.unwrap_or(Ok(true)).map_err(cause)?;
-        }
-    }
+    let is_empty = Box::pin(send_queues(homes, heir)).await.map_err(cause)?;
     if is_empty && disconnects {
         clients.were_cut |= homes.handle().callers() > 0;
         let sessions = homes.handle().sessions();
@@ -232,6 +229,24 @@ async fn send_rest(
 /// Whether a hand-over leaves the messages of this queue behind. Every member has the retained publications.
 pub(super) fn is_expendable(queue: &str) -> bool {
     EXPENDABLE.contains(&queue) || queue == RETAINED_QUEUE
+}
+
+/// Returns `false` if a queue that only this member can have holds messages.
+async fn send_queues(homes: &Homes, heir: &QueueManagerName) -> Result<bool, Failure> {
+    let mut queues = Vec::from_iter(moving::filled_queues(homes).await?);
+    queues.retain(|(name, it)| !is_expendable(name.as_str()) && it.usage != Usage::Transmission);
+    let mut is_empty = true;
+    for some in queues.chunks(SENT_AT_ONCE) {
+        let mut sending = Vec::new();
+        for (name, queue) in some {
+            sending.push(timeout(SEND_MAX, send_queue(homes, heir, name, queue)));
+        }
+        for is_sent in join_all(sending).await {
+            // A consumer here may hold the rest.
+            is_empty &= is_sent.unwrap_or(Ok(true))?;
+        }
+    }
+    Ok(is_empty)
 }
 
 /// Returns `false` for a queue that only this member can have.
