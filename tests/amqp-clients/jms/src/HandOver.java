@@ -2,6 +2,7 @@ import static org.junit.jupiter.api.Assertions.assertAll;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import jakarta.jms.*;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -16,11 +17,12 @@ import org.junit.jupiter.api.Test;
 /** Deletes member QM2 of a uniform cluster, behind the exported URL of the group. */
 class HandOver {
     @Test
-    void aSubscriberThatAlsoPublishesGetsEachMessageOnce() throws Exception {
+    void listenersThatAlsoSendGetEachMessageOnce() throws Exception {
         try (Echo plain = new Echo("plain", DeliveryMode.PERSISTENT, "jms.forceAsyncSend=false");
                 Echo fast = new Echo("fast", DeliveryMode.NON_PERSISTENT, "jms.forceAsyncSend=false");
                 Echo forced = new Echo("forced", DeliveryMode.PERSISTENT, "jms.forceAsyncSend=true");
-                Echo busy = new Echo("busy", DeliveryMode.PERSISTENT, "jms.prefetchPolicy.all=20")) {
+                Echo busy = new Echo("busy", DeliveryMode.PERSISTENT, "jms.prefetchPolicy.all=20");
+                Workers workers = new Workers()) {
             List<Echo> clients = List.of(plain, fast, forced, busy);
             for (Echo client : clients) {
                 client.advance();
@@ -32,7 +34,51 @@ class HandOver {
                 client.advance();
                 client.stop();
             }
-            assertAll(plain::check, fast::check, forced::check, busy::check);
+            assertAll(plain::check, fast::check, forced::check, busy::check, workers::check);
+        }
+    }
+
+    /** Listeners that keep several plain queues on QM2 from ever being empty: each sends its next number before it acknowledges. */
+    private static final class Workers implements AutoCloseable {
+        private final Connection connection;
+        private final List<AtomicInteger> counts = new ArrayList<>();
+        private final Set<String> errors = ConcurrentHashMap.newKeySet();
+
+        Workers() throws Exception {
+            String secondNodeFirst = System.getenv("AMQP_URL").replaceFirst("[(](.*?),([^,)]*)", "($2,$1");
+            connection = new JmsConnectionFactory(secondNodeFirst.replace("randomize=true", "randomize=false")).createConnection();
+            for (int index = 0; index < 7; index++) {
+                Node.ferrymq("mqsc", "QM2", "-e", "DEFINE QLOCAL(BUSY." + index + ")");
+                Session session = connection.createSession();
+                Queue queue = session.createQueue("BUSY." + index);
+                MessageProducer producer = session.createProducer(queue);
+                AtomicInteger count = new AtomicInteger();
+                counts.add(count);
+                producer.send(session.createTextMessage("0"));
+                session.createConsumer(queue).setMessageListener(message -> {
+                    try {
+                        if (Integer.parseInt(message.getBody(String.class)) != count.get()) {
+                            errors.add(queue + " repeated a message");
+                        }
+                        LockSupport.parkNanos(300_000_000);
+                        producer.send(session.createTextMessage(String.valueOf(count.incrementAndGet())));
+                    } catch (JMSException error) {
+                        errors.add(error.toString());
+                    }
+                });
+            }
+            connection.start();
+        }
+
+        void check() throws Exception {
+            List<Integer> before = counts.stream().map(AtomicInteger::get).toList();
+            Node.eventually(true, () -> IntStream.range(0, counts.size()).allMatch(at -> counts.get(at).get() > before.get(at) + 1));
+            assertEquals(Set.of(), errors);
+        }
+
+        @Override
+        public void close() throws JMSException {
+            connection.close();
         }
     }
 
