@@ -12,6 +12,7 @@ use super::calls::{Question, call};
 use super::transfer::{check_movable, detach, disconnect_users, empty_into, rows};
 use super::{ask, check_arrived, find, repeats, retained};
 use crate::homes::Homes;
+use crate::sessions::evacuation::Scope;
 
 /// How often a member looks for such subscriptions, and for members that lack its retained publications.
 const REVIEW: Duration = Duration::from_secs(3);
@@ -135,7 +136,7 @@ async fn join_client(homes: &Homes, name: &str, found: &SubscriptionExport) -> R
         let _entrance = if found.users.is_empty() {
             None
         } else {
-            let evacuated = crate::moving::evacuate(homes).await;
+            let evacuated = homes.handle().sessions().evacuate(Scope::Tied).await;
             Some(evacuated.map_err(|why| Failure::home_unavailable(&key, &why))?)
         };
         homes
