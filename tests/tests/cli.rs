@@ -618,7 +618,10 @@ fn only_what_a_selector_chooses_is_browsed_got_and_answered() {
     let echo = ["reply", "DEV.QUEUE.1", "--echo", "--wait", "0"];
     with(&echo, "colour = 'blue'", 0);
     dev.check(&["get", "DEV.QUEUE.2", "--where", "colour = 'blue'"], 0);
-    assert_eq!(with(&["get", "DEV.QUEUE.1"], "TRUE", 0), "a");
+    let all = ["get", "DEV.QUEUE.1", "--count", "all", "--wait", "10ms"];
+    let rest = with(&all, "TRUE", 0);
+    assert!(rest.starts_with('a'), "{rest}");
+    assert_eq!(rest.matches("no further messages").count(), 1, "{rest}");
     let refused = with(&["get", "DEV.QUEUE.1"], "colour = ", 1);
     assert!(refused.contains("2459"), "{refused}");
 }

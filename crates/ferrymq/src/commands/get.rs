@@ -168,7 +168,8 @@ impl Getter<'_> {
                 response => response?,
             };
             let Some(wire::get_response::Result::Message(message)) = response.result else {
-                if self.args.selector.is_some() {
+                // Only an empty batch ends the command.
+                if got == 0 && self.args.selector.is_some() {
                     invocation.output.remark(&format!(
                         "no further messages match ({} examined)",
                         response.examined
