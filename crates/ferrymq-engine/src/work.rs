@@ -11,7 +11,7 @@ use std::cell::Cell;
 use std::collections::{self as plain, btree_map, btree_set, vec_deque};
 use std::ops::{Deref, DerefMut, RangeBounds};
 
-pub(crate) use page::{Bookmark, Page, Rest};
+pub(crate) use page::{Bookmark, Page, Rest, reserve_listing};
 
 thread_local! {
     static TOUCHED: Cell<usize> = const { Cell::new(0) };

@@ -19,7 +19,7 @@ use crate::api::{
 use crate::catalog::Catalog;
 use crate::queues::{QueueState, Queues};
 use crate::routes::Wish;
-use crate::work::{Bookmark, Page};
+use crate::work::{Bookmark, Page, reserve_listing};
 
 /// An open queue.
 #[derive(Debug)]
@@ -75,6 +75,7 @@ impl Connections {
         mark: &mut Bookmark<(ConnectionId, HandleId)>,
         found: &mut Vec<(ConnectionId, QueueName, OpenOptions)>,
     ) -> bool {
+        reserve_listing(found, self.handles.len());
         Page::new().visit(
             mark,
             |rest| self.handles.range(rest),

@@ -31,7 +31,8 @@ pub(super) struct Peers {
     /// The latest presence of each queue manager. It may arrive before the definitions that make it a member.
     presences: BTreeMap<QueueManagerName, Arc<Presence>>,
     /// The offers in `presences`, by queue, as far as `comparisons` have come.
-    offers: BTreeMap<QueueName, BTreeMap<QueueManagerName, Credit>>,
+    /// Boxed, because each inner map has room for eleven values.
+    offers: BTreeMap<QueueName, BTreeMap<QueueManagerName, Box<Credit>>>,
     /// Only the first has begun.
     comparisons: VecDeque<Comparison>,
     last_revision: u64,
@@ -190,7 +191,7 @@ impl Peers {
         offers.filter_map(|(name, credit)| {
             let member = self.members.get(name)?;
             (member.is_reachable && !member.is_suspended && credit.revision == member.revision)
-                .then_some((name, member, credit))
+                .then_some((name, member, &**credit))
         })
     }
 

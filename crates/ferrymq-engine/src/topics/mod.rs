@@ -30,7 +30,7 @@ use ferrymq_types::{
 use crate::api::{ConnectionId, HandleId, PublisherStatus, SubscriptionStatus, TopicStatus};
 use crate::catalog::Catalog;
 use crate::queues::Queues;
-use crate::work::{BTreeMap, BTreeSet, Bookmark, Page, touch};
+use crate::work::{BTreeMap, BTreeSet, Bookmark, Page, reserve_listing, touch};
 use matching::Matcher;
 use promises::Promises;
 use retained::Retained;
@@ -125,6 +125,8 @@ impl Topics {
         status: &mut TopicStatus,
         position: &mut Position,
     ) -> bool {
+        reserve_listing(&mut status.subscriptions, self.subscriptions.len());
+        reserve_listing(&mut status.publishers, self.handles.len());
         let add_subscription = |_: &u64, s: &Subscription| {
             if s.has_ended() {
                 return;

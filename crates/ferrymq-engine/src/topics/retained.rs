@@ -20,7 +20,7 @@ use crate::bodies::Bodies;
 use crate::catalog::Catalog;
 use crate::entry::Entry;
 use crate::queues::Queues;
-use crate::work::{BTreeMap, BTreeSet, Bookmark, Page, VecDeque};
+use crate::work::{BTreeMap, BTreeSet, Bookmark, Page, VecDeque, reserve_listing};
 
 /// Whether a retained publication was published as a persistent message.
 pub(crate) const PERSISTENCE_PROPERTY: &str = "mqps.Persistent";
@@ -221,6 +221,7 @@ impl Topics {
         mark: &mut Bookmark<Box<str>>,
         found: &mut Vec<String>,
     ) -> bool {
+        reserve_listing(found, self.retained.topics.len());
         page.visit(
             mark,
             |rest| self.retained.topics.range(rest),

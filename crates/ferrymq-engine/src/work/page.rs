@@ -91,11 +91,33 @@ impl Page {
     }
 }
 
+/// Makes room for a listing of `total` entries once it has its first, so that no later page copies all the others.
+/// A listing that waits for its turn after one page stays small.
+pub(crate) fn reserve_listing<T>(found: &mut Vec<T>, total: usize) {
+    if (1..=Page::ENTRIES).contains(&found.len()) && found.capacity() < total {
+        // One page more, for the entries that are added meanwhile.
+        let room = total.saturating_add(Page::ENTRIES);
+        found.reserve_exact(room.saturating_sub(found.len()));
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
+
+    #[test]
+    fn only_the_second_page_of_a_listing_copies_it() {
+        let (mut found, mut copied) = (Vec::new(), Vec::new());
+        for page in 0..20 {
+            let before = found.capacity();
+            reserve_listing(&mut found, 20 * Page::ENTRIES + page);
+            found.extend(0..Page::ENTRIES);
+            copied.extend((found.capacity() != before).then_some(page * Page::ENTRIES));
+        }
+        assert_eq!(copied, [0, Page::ENTRIES]);
+    }
 
     #[test]
     fn progress_within_a_removed_entry_does_not_pass_to_the_next() {
