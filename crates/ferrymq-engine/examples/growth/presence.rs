@@ -34,6 +34,7 @@ pub(crate) fn exchange(rig: &mut Rig) {
 }
 
 fn set(rig: &mut Rig, presence: Option<Arc<Presence>>) {
+    rig.cool();
     rig.send(Request::Client(ClientRequest::SetPresence(
         name("QM2"),
         presence,

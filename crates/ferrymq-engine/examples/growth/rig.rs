@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
+use std::hint::black_box;
 use std::io::Write;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use ferrymq_engine::{
-    ClientRequest, ConnectionId, Context, Effect, Engine, EngineBuilder, Failure, Get, HandleId,
-    Input, InputUse, JmsSubscription, Limits, Object, ObjectName, OpenOptions, Put, PutOptions,
-    Reply, Request, RequestId, Source, TopicName, count_work,
+    ClientReply, ClientRequest, ConnectionId, Context, Effect, Engine, EngineBuilder, Failure, Get,
+    HandleId, Input, InputUse, JmsSubscription, Limits, Object, ObjectName, OpenOptions, Presence,
+    Put, PutOptions, Reply, Request, RequestId, Source, TopicName, count_work,
 };
 use ferrymq_objects::{
     Action, Attributes, Command, Definitions, HomeTable, KeptKind, KeptName, LocalQueue,
@@ -26,6 +27,10 @@ pub(crate) const MODEL: &str = "MODEL";
 pub(crate) const CHANNEL: &str = "TO.OTHER";
 const DAY: Duration = Duration::from_secs(86_400);
 const START: Timestamp = Timestamp::from_millis(1_000_000_000);
+const WATCHER: ConnectionId = ConnectionId(1);
+const WATCH: RequestId = RequestId(1);
+/// Several times the private caches of a core.
+const BALLAST_BYTES: usize = 8 << 20;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Dimension {
@@ -43,9 +48,10 @@ pub(crate) enum Dimension {
     Connections,
 }
 
-/// Of the largest step.
+/// The number of steps, and the entries and time of the largest.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Cost {
+    pub(crate) steps: usize,
     pub(crate) entries: usize,
     pub(crate) time: Duration,
 }
@@ -213,10 +219,13 @@ pub(crate) struct Rig {
     engine: Engine,
     definitions: Definitions,
     homes: HomeTable,
+    /// The last one that the engine announced.
+    presence: Option<Arc<Presence>>,
     pub(crate) connection: ConnectionId,
     pub(crate) now: Timestamp,
     pub(crate) is_timed: bool,
     last_number: u64,
+    ballast: Vec<u8>,
     /// By row, since they were last taken.
     pub(crate) costs: BTreeMap<String, Cost>,
 }
@@ -250,14 +259,17 @@ impl Rig {
             engine,
             definitions,
             homes: HomeTable::default(),
+            presence: None,
             connection: ConnectionId(0),
             now: START,
             is_timed: false,
             last_number: size + 100,
+            ballast: vec![1; BALLAST_BYTES],
             costs: BTreeMap::new(),
         };
         (0..size).for_each(|number| rig.add(dimension, number));
         rig.add_home(HomeKey::Default);
+        rig.watch("ClientRequest::WatchPresence");
         rig.costs.clear();
         // Otherwise the timers that are due would count in the ticks of a listing.
         rig.tick();
@@ -268,6 +280,14 @@ impl Rig {
         self.definitions
             .known_by(&name("QM1"))
             .expect("it was created")
+    }
+
+    /// Evicts the engine from the core's caches. A pass over a large engine does that by itself, so a small one would otherwise
+    /// be the only one that is measured warm.
+    pub(crate) fn cool(&self) {
+        if self.is_timed {
+            black_box(black_box(&self.ballast).contains(&0));
+        }
     }
 
     pub(crate) fn apply(&mut self, row: &str, action: Action) {
@@ -287,6 +307,7 @@ impl Rig {
         if changed_keys(&before.kept, &after.kept).any(|it| it.kind() == KeptKind::Topic) {
             self.engine.prepare_topics(TopicTree::new(&after));
         }
+        self.cool();
         self.step(row, Input::DefinitionsChanged(after));
         drop(self.engine.take_obsolete());
         while self.engine.is_adopting_definitions() || self.engine.is_refiling() {
@@ -303,6 +324,7 @@ impl Rig {
 
     /// Lets a minute pass, and runs all pages of the work that is due then.
     pub(crate) fn tick(&mut self) {
+        self.cool();
         let mut due = Some(self.now.saturating_add(Duration::from_secs(61)));
         while let Some(at) = due {
             self.now = self.now.max(at);
@@ -316,6 +338,7 @@ impl Rig {
 
     /// Runs all ticks of a period.
     pub(crate) fn run_for(&mut self, row: &str, period: Duration) {
+        self.cool();
         let end = self.now.saturating_add(period);
         while let Some(at) = self.engine.next_tick().filter(|at| *at <= end) {
             self.now = self.now.max(at);
@@ -398,7 +421,35 @@ impl Rig {
         };
         let cost = self.costs.entry(row.to_owned()).or_default();
         (cost.entries, cost.time) = (cost.entries.max(entries), cost.time.max(time));
+        cost.steps += 1;
+        for effect in &effects {
+            if let Effect::Reply {
+                id: WATCH, reply, ..
+            } = effect
+            {
+                let Ok(Reply::Client(ClientReply::Presence(presence))) = reply else {
+                    panic!("no presence: {reply:?}");
+                };
+                self.presence.clone_from(presence);
+                let later = self.watch(row);
+                effects.extend(later);
+                break;
+            }
+        }
         effects
+    }
+
+    /// As in the runtime, a watcher holds the presence, so the engine does not free the one that it replaces.
+    fn watch(&mut self, row: &str) -> Vec<Effect> {
+        let watch = Request::Client(ClientRequest::WatchPresence(self.presence.clone()));
+        let (connection, requests) = (WATCHER, vec![(WATCH, watch)]);
+        self.step(
+            row,
+            Input::Requests {
+                connection,
+                requests,
+            },
+        )
     }
 
     pub(crate) fn input(&mut self, input: Input) {

@@ -22,9 +22,10 @@ use crate::rig::{
 const PARTNER: QueueManagerId = QueueManagerId::new([2; 16]);
 const ABSENT: MessageId = MessageId::new([9; 24]);
 
-/// With `warm_up`, each part first runs untimed: the listings of a large engine empty the processor's caches.
+/// Both sizes get the same state of the caches. With `warm_up`, a part whose work is constant first runs untimed. The passes over
+/// the whole engine start cold.
 pub(crate) fn round(rig: &mut Rig, warm_up: bool) {
-    let parts: [fn(&mut Rig); 16] = [
+    let parts: [fn(&mut Rig); 12] = [
         messaging,
         units,
         queues,
@@ -36,10 +37,6 @@ pub(crate) fn round(rig: &mut Rig, warm_up: bool) {
         sender,
         receiver,
         members,
-        crate::presence::exchange,
-        definitions,
-        inherited_definitions,
-        refiling,
         events,
     ];
     for part in parts {
@@ -48,9 +45,28 @@ pub(crate) fn round(rig: &mut Rig, warm_up: bool) {
         }
         run(rig, part, true);
     }
+    let passes: [fn(&mut Rig); 6] = [
+        listings,
+        crate::presence::exchange,
+        definitions,
+        inherited_definitions,
+        refiling,
+        timers,
+    ];
+    for pass in passes {
+        run(
+            rig,
+            |rig| {
+                rig.is_timed = true;
+                pass(rig);
+                rig.is_timed = false;
+            },
+            false,
+        );
+    }
 }
 
-fn run(rig: &mut Rig, part: fn(&mut Rig), is_timed: bool) {
+fn run(rig: &mut Rig, part: impl Fn(&mut Rig), is_timed: bool) {
     rig.is_timed = is_timed;
     rig.connect();
     part(rig);
@@ -198,6 +214,28 @@ fn queues(rig: &mut Rig) {
 
 fn status(rig: &mut Rig) {
     for request in [
+        Request::Account {
+            after: 0,
+            since: Timestamp::ZERO,
+            limit: 10,
+        },
+        Request::Jobs,
+        Request::ChannelRows,
+        Request::Client(Client::StatisticsOf(name("AWAITED"))),
+        Request::Client(Client::UnscopedIds),
+        Request::Client(Client::OutcomeWindow),
+    ] {
+        rig.ask(request);
+    }
+}
+
+fn listings(rig: &mut Rig) {
+    let dead = |request| Request::DeadLetters(Box::new(request));
+    let ids = MatchIds {
+        message_id: Some(ABSENT),
+        ..MatchIds::default()
+    };
+    for request in [
         Request::QueueStatistics {
             beginning: String::new(),
         },
@@ -205,33 +243,29 @@ fn status(rig: &mut Rig) {
             after: None,
             limit: 10,
         },
-        Request::Account {
-            after: 0,
-            since: Timestamp::ZERO,
-            limit: 10,
-        },
         Request::DeadGroups {
             after: None,
             limit: 10,
         },
         Request::FindDead { message_id: ABSENT },
-        Request::Jobs,
         Request::Alerts,
-        Request::ChannelRows,
         Request::DynamicQueues,
         Request::OpenQueues,
         Request::TopicStatus,
+        Request::Client(Client::Uncommitted),
+        Request::Client(Client::MoveCounts),
+        Request::Client(Client::Topics(Box::new(TopicRequest::Strays))),
+        dead(Dead::RetrySources),
+        dead(Dead::Statistics),
+        dead(Dead::Locate(ids, None)),
+        dead(Dead::AffectedBy(rig.definitions())),
     ] {
+        // So each follows itself, and not a listing that is long only in the large engine.
+        rig.is_timed = false;
+        rig.ask(request.clone());
+        rig.is_timed = true;
+        rig.cool();
         rig.ask(request);
-    }
-    for request in [
-        Client::StatisticsOf(name("AWAITED")),
-        Client::Uncommitted,
-        Client::UnscopedIds,
-        Client::OutcomeWindow,
-        Client::MoveCounts,
-    ] {
-        rig.client(request);
     }
 }
 
@@ -313,7 +347,6 @@ fn moving_subscriptions(rig: &mut Rig) {
         TopicRequest::DropRepeats(moved(), vec![Sequence::ZERO]),
         TopicRequest::Detach(moved()),
         TopicRequest::EndEmpty(moved()),
-        TopicRequest::Strays,
         TopicRequest::ListEnded,
         TopicRequest::ForgetEnded(Vec::new()),
     ] {
@@ -326,10 +359,6 @@ fn dead_letters(rig: &mut Rig) {
     let copy = || Arc::unwrap_or_clone(Arc::clone(&got.message));
     let mut listing = Listing::new(name("DEEP"));
     listing.max = 10;
-    let ids = MatchIds {
-        message_id: Some(ABSENT),
-        ..MatchIds::default()
-    };
     for request in [
         Dead::Import {
             queue: name("DLQ"),
@@ -341,23 +370,19 @@ fn dead_letters(rig: &mut Rig) {
             messages: vec![(copy(), None)],
             who: who(),
         },
-        Dead::RetrySources,
         Dead::UndoSources(None),
         Dead::FirstOfGroups(vec![(dlq, 0)]),
         Dead::SubscribersOfGroups(vec![(dlq, 0)]),
         Dead::State(dlq, got.sequence),
         Dead::ReleaseFault(name("DEEP")),
         Dead::TakeOverdue,
-        Dead::Statistics,
         Dead::RuleHits,
         Dead::Resume {
             operation: 1,
             after: None,
         },
         Dead::List(Box::new(listing)),
-        Dead::Locate(ids, None),
         Dead::CountStates(name("DEEP")),
-        Dead::AffectedBy(rig.definitions()),
     ] {
         rig.ask(Request::DeadLetters(Box::new(request)));
     }
@@ -661,6 +686,11 @@ fn events(rig: &mut Rig) {
         channel: name(CHANNEL),
         health: ChannelHealth::Ready,
     });
+}
+
+fn timers(rig: &mut Rig) {
+    let (channel, health) = (name(CHANNEL), ChannelHealth::Ready);
+    rig.step("Input::Ticked", Input::ChannelChanged { channel, health });
     // A member reviews its consumers several times after a change.
     (0..3).for_each(|_| rig.tick());
 }
