@@ -88,6 +88,7 @@ pub(crate) fn rows(inputs: &Table) -> Table {
             {
                 (kept.entries, kept.time) =
                     (kept.entries.max(cost.entries), kept.time.max(cost.time));
+                kept.steps = kept.steps.max(cost.steps);
             }
         }
     }
