@@ -146,6 +146,7 @@ impl Server {
         request: &OpenRequest,
     ) -> Result<Driver, Error> {
         let default = self.gate.queue_manager(request.hostname.as_deref());
+        self.gate.check_case(request, default.as_deref())?;
         let visit = self.groups.visit(request, default.as_deref())?;
         if let Some(visit) = visit.as_ref().filter(|it| it.is_elsewhere()) {
             let member = visit.member();

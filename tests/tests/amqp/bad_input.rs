@@ -162,3 +162,34 @@ async fn a_user_who_is_disabled_between_sasl_and_open_is_refused() {
     nodes.expect_logged(&["since the sign-in"]);
     assert!(is_refused(second));
 }
+
+#[tokio::test]
+async fn regression_a_virtual_host_in_the_wrong_case_reaches_no_other_queue_manager() {
+    let mut nodes = Nodes::prepare_plain(1).await;
+    nodes.listen_amqp(1);
+    let path = nodes.path("n1.toml");
+    let config = std::fs::read_to_string(&path).unwrap();
+    std::fs::write(path, config.replace(r#"["QM1"]"#, r#"["QM1", "QM2"]"#)).unwrap();
+    nodes.bring_up(1).await;
+    for (host, is_refused) in [
+        ("qm2", true),
+        ("QM2", false),
+        ("qm1", false),
+        ("mq1", false),
+    ] {
+        let fields = [b"\xa1\x03raw\xa1\x03", host.as_bytes()].concat();
+        let frames = [
+            HEADER,
+            &performative(OPEN, &list(2, &fields)),
+            &performative(CLOSE, &[0x45]),
+        ]
+        .concat();
+        let reply = answer(&send(&nodes, &frames));
+        let reply = String::from_utf8_lossy(&reply);
+        assert_eq!(
+            reply.contains("2058 MQRC_Q_MGR_NAME_ERROR"),
+            is_refused,
+            "{host}: {reply}"
+        );
+    }
+}

@@ -195,6 +195,26 @@ impl Gate {
             })
     }
 
+    /// Refuses a virtual host that, but for its case, names another queue manager than the `chosen` one. A machine `qm1` may host QM1.
+    pub(super) fn check_case(
+        &self,
+        request: &OpenRequest,
+        chosen: Option<&QueueManager>,
+    ) -> Result<(), Error> {
+        let given = request.hostname.as_deref().unwrap_or_default();
+        let is_meant = |name: &QueueManagerName| name.as_str().eq_ignore_ascii_case(given);
+        let definitions = self.replication.host().metadata().definitions();
+        if chosen.is_some_and(|it| is_meant(&it.attributes.name))
+            || !definitions.queue_managers.keys().any(is_meant)
+        {
+            return Ok(());
+        }
+        let text = format!(
+            "virtual host {given} differs only in case from the name of a queue manager; give the exact name in amqp.vhost"
+        );
+        Err(Error::from_reason(ReasonCode::Q_MGR_NAME_ERROR, &text))
+    }
+
     /// Qpid JMS gives up for good on a security error. Every other refusal may pass, or may not apply at the client's next address.
     fn refusal(
         &self,
