@@ -100,6 +100,8 @@ fn a_file_is_compared_and_applied() {
     // What is gone from the file goes only when it is meant, and never with its messages.
     let (_, err) = dev.check(&["config", "apply", &wanted, "--prune"], 2);
     assert!(err.contains("--yes"), "{err}");
+    let (_, err) = dev.check(&["config", "apply", &wanted, "--prune", "--dry-run"], 3);
+    assert_has(&err, "QLOCAL('FULL') was not changed: AMQ8143E");
     let (_, err) = dev.check(&["config", "apply", &wanted, "--prune", "--yes"], 3);
     assert_has(&err, "QLOCAL('FULL') was not changed: AMQ8143E");
     let (body, _) = dev.check(&["get", "FULL"], 0);
@@ -116,7 +118,13 @@ fn a_file_is_compared_and_applied() {
 fn a_plan_that_was_approved_overwrites_nothing_that_others_changed_since() {
     let home = Home::new();
     let dev = Dev::start(&home);
-    let both = ["mqsc", "-e", "DEFINE QLOCAL(A)", "-e", "DEFINE QLOCAL(B)"];
+    let both = [
+        "mqsc",
+        "-e",
+        "DEFINE QLOCAL(A)",
+        "-e",
+        "DEFINE QLOCAL(B) MAXDEPTH(1)",
+    ];
     dev.check(&both, 0);
     let text = "DEFINE QLOCAL(A) MAXDEPTH(2)\nDEFINE QLOCAL(B) MAXDEPTH(2)\n";
     let wanted = home.file("wanted.mqsc", text);
@@ -138,7 +146,7 @@ fn a_plan_that_was_approved_overwrites_nothing_that_others_changed_since() {
             .map(|l| l[..1].to_owned())
     };
     assert_eq!(depth_of("QUEUE(A)").as_deref(), Some("3"), "{out}");
-    assert_eq!(depth_of("QUEUE(B)").as_deref(), Some("2"), "{out}");
+    assert_eq!(depth_of("QUEUE(B)").as_deref(), Some("1"), "{out}");
     // Who looks again may.
     dev.check(&["config", "apply", &wanted], 0);
     dev.check(&["config", "diff", &wanted], 0);

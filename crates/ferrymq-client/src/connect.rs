@@ -22,6 +22,7 @@ use ferrymq_types::{ChannelName, MESSAGE_LENGTH_MAX};
 use crate::error::is_unknown_call;
 use crate::schema::admin::v1::cluster_client::ClusterClient;
 use crate::schema::admin::v1::dlq_client::DlqClient;
+use crate::schema::admin::v1::plans_client::PlansClient;
 use crate::{Admin, ClientError, Cluster, ConnectionError, Credentials, Dlq, ServerUrl};
 
 /// Bytes of a gRPC message beside the data of the message that it carries: descriptor, headers, framing.
@@ -328,6 +329,10 @@ impl Client {
 
     pub(crate) fn membership(&self) -> ClusterClient<Service> {
         ClusterClient::new(self.service())
+    }
+
+    pub(crate) fn plans(&self) -> PlansClient<Service> {
+        PlansClient::new(self.service()).max_decoding_message_size(RECEIVE_MAX)
     }
 
     pub(crate) fn dead_letters(&self) -> DlqClient<Service> {

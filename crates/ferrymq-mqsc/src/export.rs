@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use ferrymq_objects::{
     AmqpChannel, Attributes, Authority, AuthorityProfile, ChannelRule, ChannelRuleType, Entity,
-    KeptKind, ObjectKind, QueueManager, RuleChange, quote,
+    KeptKind, ObjectKind, QueueManager, REPLICAS, RuleChange, UNICLUS, quote,
 };
 
 use crate::statement::Statement;
@@ -255,7 +255,9 @@ pub(crate) fn with_omitted_defaults(statement: &Statement, built_in: &[Definitio
         Subject::ChannelRule { .. } | Subject::Authority { .. } => false,
     });
     let all = pattern.into_iter().flat_map(|it| it.attributes.iter());
-    let omitted: Vec<_> = all.filter(|(k, _)| named.get(k).is_none()).collect();
+    let omitted: Vec<_> = all
+        .filter(|(k, _)| named.get(k).is_none() && !is_of_installation(of_kind, k))
+        .collect();
     if omitted
         .iter()
         .all(|(k, v)| ObjectKind::is_default_newer_than(of_kind, k, v, READER_VERSION))
@@ -274,10 +276,40 @@ pub(crate) fn with_omitted_defaults(statement: &Statement, built_in: &[Definitio
 /// Source: IBM MQ, `dmpmqcfg`: one attribute a line, three blanks in, ` +` at its end.
 #[must_use]
 pub fn export(queue_manager: &QueueManager) -> Vec<String> {
+    commands(&definitions(queue_manager))
+}
+
+/// As [`export`], without what belongs to one installation: `REPLICAS`, `UNICLUS` and the `CONNAME` of cluster receivers.
+#[must_use]
+pub fn export_portable(queue_manager: &QueueManager) -> Vec<String> {
+    let mut all = definitions(queue_manager);
+    for definition in &mut all {
+        let kind = match &definition.subject {
+            Subject::QueueManager => None,
+            Subject::Object { kind, .. } => Some(*kind),
+            Subject::ChannelRule { .. } | Subject::Authority { .. } => continue,
+        };
+        let kept = definition
+            .attributes
+            .iter()
+            .filter(|(k, _)| !is_of_installation(kind, k));
+        definition.attributes = kept.map(|(k, v)| (k.to_owned(), v.clone())).collect();
+    }
+    commands(&all)
+}
+
+/// `kind` is `None` for the queue manager.
+fn is_of_installation(kind: Option<ObjectKind>, keyword: &str) -> bool {
+    matches!(
+        (kind, keyword),
+        (None, REPLICAS | UNICLUS) | (Some(ObjectKind::ClusterReceiverChannel), "CONNAME")
+    )
+}
+
+fn commands(all: &[Definition]) -> Vec<String> {
     let mut lines = Vec::new();
-    let all = definitions(queue_manager);
-    let exported = exported_keywords(&all);
-    for definition in &all {
+    let exported = exported_keywords(all);
+    for definition in all {
         let end = match &definition.subject {
             Subject::QueueManager => "FORCE".to_owned(),
             Subject::Object {

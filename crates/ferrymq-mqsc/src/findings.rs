@@ -43,7 +43,7 @@ impl core::fmt::Display for Finding {
         }
         match self.what {
             FindingKind::NoEffect | FindingKind::Missed => {
-                write!(f, " has no effect: {}", self.why)
+                write!(f, " {}", crate::remarks::consequence(&self.why))
             }
             FindingKind::LeadsNowhere => write!(f, " is unusable: {}", self.why),
         }

@@ -4,6 +4,7 @@ use ferrymq_objects::NoEffect;
 
 use crate::dumps::skipped_template;
 use crate::rehearsal::{Rehearsal, ScriptCommand};
+use crate::remarks::consequence;
 use crate::statement::Statement;
 
 /// What would become of a command.
@@ -85,9 +86,8 @@ impl Rehearsal {
         } else {
             Verdict::Accepted
         };
-        let remark = |(what, no_effect): (&str, NoEffect)| {
-            format!("{what} has no effect: {}", no_effect.why)
-        };
+        let remark =
+            |(what, no_effect): (&str, NoEffect)| format!("{what} {}", consequence(no_effect.why));
         let cipher_spec = statement
             .unsupported_cipher_spec()
             .map(|warning| warning.text);

@@ -28,6 +28,7 @@ mod display_table;
 mod dumps;
 mod error;
 mod export;
+mod exposure;
 mod findings;
 mod foreign;
 mod holds;
@@ -49,6 +50,7 @@ mod risks;
 mod runtime_display;
 mod script;
 mod secrets;
+mod similar_names;
 mod statement;
 mod statement_text;
 mod status;
@@ -69,7 +71,8 @@ pub use display::{
     DisplayedObject, display, display_authorities, display_diagnosed, displayed_rule,
 };
 pub use error::SyntaxError;
-pub use export::{Definition, Subject, definitions, export};
+pub use export::{Definition, Subject, definitions, export, export_portable};
+pub use exposure::exposed_by;
 pub use findings::{Finding, FindingKind, findings};
 pub use foreign::{NotReadable, Product, Translated, translate};
 pub use holds::{Diagnosis, Hold, HoldCause};
@@ -88,6 +91,7 @@ pub use risks::risks;
 pub use runtime_display::listener_port;
 pub use script::{COMMAND_LENGTH_MAX, FedLine, LINE_LENGTH_MAX, Place, ScriptError, ScriptReader};
 pub use secrets::without_secrets;
+pub use similar_names::similar_queue;
 pub use statement::{
     AuthorityQuery, ChannelCheck, ClusterNames, Display, DisplayNoun, Filter, FilterValue,
     MemberName, Operator, Pattern, Requested, ResolveAction, RightsQuery, Statement, StatusView,

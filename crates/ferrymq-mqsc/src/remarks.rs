@@ -8,6 +8,17 @@ use ferrymq_types::{AttributeValue, CipherSpec};
 
 use crate::statement::{Pattern, Statement};
 
+/// What a setting does, from the reason in its [`NoEffect`]. The reason of one that closes channels ends by saying so; that goes first.
+pub(crate) fn consequence(why: &str) -> String {
+    match why
+        .rsplit_once("; ")
+        .filter(|(_, end)| end.ends_with("nobody while this is set"))
+    {
+        Some((cause, refusal)) => format!("ends inbound connections, and {refusal}: {cause}"),
+        None => format!("has no effect: {why}"),
+    }
+}
+
 impl Statement {
     /// Whether all that it does is to be kept and shown.
     pub(crate) fn is_in_vain(&self) -> bool {
@@ -88,7 +99,7 @@ impl Statement {
         let missed = self.in_vain().into_iter().filter(|(_, n)| n.missed);
         let missed = missed.map(|(what, no_effect)| OperatorMessage {
             id: "FMQ8029W",
-            text: format!("{what} has no effect: {}.", no_effect.why),
+            text: format!("{what} {}.", consequence(no_effect.why)),
         });
         let placeholder = self.object_name().filter(|name| is_placeholder(name)).map(|name| OperatorMessage {
             id: "FMQ8029W",

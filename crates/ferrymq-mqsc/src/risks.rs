@@ -19,6 +19,7 @@ pub fn risks(queue_manager: &QueueManager) -> Vec<String> {
             }
         }
     }
+    risks.extend(crate::exposure::exposures(queue_manager));
     risks.extend(ferrymq_authority::review_records(queue_manager));
     risks
 }

@@ -6,6 +6,7 @@ mod clusters;
 mod connections;
 mod dead_letters;
 mod display;
+pub(crate) mod dry_run;
 mod in_use;
 mod leaving;
 mod managed_queues;
@@ -18,6 +19,7 @@ mod reach;
 pub(crate) mod receivers;
 mod rights;
 mod server;
+mod suggestions;
 mod together;
 mod topics;
 
@@ -32,7 +34,6 @@ use ferrymq_objects::{
     Action, Applied, Author, Command, CommandError, DeleteKind, KeptKind, KeptName, LocalQueue,
     ObjectKind, OperatorMessage, QueueManager, REPLICAS, RETAINED_QUEUE,
 };
-use ferrymq_proto::admin_v1::ChangeStep;
 use ferrymq_types::{ChannelName, ObjectId, QueueManagerName, QueueName, ReasonCode, mqrccf};
 use tracing::info;
 
@@ -88,7 +89,9 @@ pub(crate) async fn run(
             let action = statement.action();
             let managed = Box::pin(executor.managed_queues(action.as_ref())).await;
             let reach = reach::Reach::of(&statement, &objects);
+            let queue = suggestions::named_queue(&statement);
             let answer = executor.execute(statement).await;
+            let answer = executor.with_suggestion(queue, answer);
             if let Some(reach) = reach.filter(|_| answer.is_done()) {
                 remarks.extend(Box::pin(executor.describe_reach(reach)).await);
             }
@@ -197,9 +200,11 @@ impl Executor<'_> {
             return *answer;
         }
         let action = statement.action();
-        if let Some(refusal) = Box::pin(self.topic_in_use(action.as_ref())).await {
+        let definitions = self.server.host().metadata().definitions();
+        if let Some(refusal) = Box::pin(self.topic_in_use(action.as_ref(), &definitions)).await {
             return refusal;
         }
+        drop(definitions);
         let label_warning = self.unknown_label(&statement);
         match statement {
             Statement::SetChannelRule { .. } => self.change(action).await,
@@ -379,28 +384,37 @@ impl Executor<'_> {
         objects.kept.get(&name).map(listener_port)
     }
 
+    /// Checks `REPLICAS`, `UNICLUS` and `ORDERKEY` against the state of the cluster.
+    async fn refusal_of_change(&self, action: &Action, is_dry_run: bool) -> Option<Answer> {
+        if let Some(nodes) = action.replicas()
+            && let Err(why) =
+                placement::check_nodes(self.server.replication(), self.name(), nodes).await
+        {
+            return Some(Answer::invalid_value(REPLICAS, &why));
+        }
+        let joins = action.sets_uniform_cluster();
+        // Rights on this queue manager say nothing of the other members.
+        if joins && self.asker.is_some() {
+            return Some(Answer::failed(
+                ReasonCode::NOT_AUTHORIZED,
+                self.name().as_str(),
+            ));
+        }
+        if joins && let Some(answer) = Box::pin(self.refusal_to_leave(action)).await {
+            return Some(answer);
+        }
+        Box::pin(self.refusal_of_order_key(action, is_dry_run)).await
+    }
+
     /// A change of the definitions: proposed, applied everywhere, and answered when this queue manager has it.
     async fn change(&self, action: Option<Action>) -> Answer {
         let Some(action) = action else {
             return Answer::failed(ReasonCode::UNEXPECTED_ERROR, self.name().as_str());
         };
-        if let Some(nodes) = action.replicas()
-            && let Err(why) =
-                placement::check_nodes(self.server.replication(), self.name(), nodes).await
-        {
-            return Answer::invalid_value(REPLICAS, &why);
+        if let Some(answer) = Box::pin(self.refusal_of_change(&action, false)).await {
+            return answer;
         }
         let joins = action.sets_uniform_cluster();
-        // Rights on this queue manager say nothing of the other members.
-        if joins && self.asker.is_some() {
-            return Answer::failed(ReasonCode::NOT_AUTHORIZED, self.name().as_str());
-        }
-        if joins && let Some(answer) = Box::pin(self.refusal_to_leave(&action)).await {
-            return answer;
-        }
-        if let Some(answer) = Box::pin(self.refusal_of_order_key(&action)).await {
-            return answer;
-        }
         if let Some(answer) = self.change_dynamic(&action).await {
             return answer;
         }
@@ -487,13 +501,8 @@ impl Executor<'_> {
         let others = self.others(&action, name);
         let queue = match kind {
             DeleteKind::Kind(ObjectKind::LocalQueue) => QueueName::new(name).ok(),
-            // It makes no channel: what runs under its name is not touched.
-            DeleteKind::Channel if self.is_cluster_sender(name) => None,
             DeleteKind::Channel => {
-                if let Err(reason) = members::check_unused(self.local, name).await {
-                    return Answer::failed(reason, name);
-                }
-                if let Err(answer) = others.run(ChangeStep::CheckUnused, None).await {
+                if let Err(answer) = self.check_unused(&action, name).await {
                     return *answer;
                 }
                 None

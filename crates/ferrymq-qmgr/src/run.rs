@@ -57,6 +57,7 @@ use crate::services::messaging::bindings;
 use crate::services::messaging::routes::{application_routes, messaging_routes};
 use crate::services::monitor::MonitorService;
 use crate::services::placement::PlacementService;
+use crate::services::plans::PlansService;
 use crate::services::replication::ReplicationService;
 use crate::store_format::follow_command_version;
 use crate::text::with_causes;
@@ -582,6 +583,7 @@ fn peer_routes(server: &Arc<CommandServer>) -> Routes {
         .add_service(MonitorService::server(&admin))
         .add_service(ReplicationService::server(&admin))
         .add_service(PlacementService::server(&admin))
+        .add_service(PlansService::server(&admin))
         .add_service(admin_v1::auth_server::AuthServer::new(AuthService(
             admin.clone(),
         )))
@@ -617,6 +619,7 @@ async fn mq_routes(
     let monitor = MonitorService::server(&admin);
     let replicas = ReplicationService::server(&admin);
     let placement = PlacementService::server(&admin);
+    let plans = PlansService::server(&admin);
     let cluster = ClusterService(admin.clone());
     let cluster = ClusterServer::new(cluster);
     let admin = admin_v1::admin_server::AdminServer::new(admin);
@@ -629,6 +632,7 @@ async fn mq_routes(
         .add_service(monitor)
         .add_service(replicas)
         .add_service(placement)
+        .add_service(plans)
         .add_service(cluster);
     let routes = security::guard(security, routes)
         .add_service(health_service)

@@ -7,6 +7,7 @@ mod config;
 mod connection;
 mod dlq;
 pub(crate) mod qmgr;
+pub(crate) mod queue;
 mod replica;
 mod setup;
 mod topics;
@@ -198,6 +199,9 @@ pub(crate) enum Command {
     Move(MoveArgs),
     /// Remove messages from a queue and record each in the message log
     Purge(PurgeArgs),
+    /// List, show and create queues (shortcuts for MQSC)
+    #[command(subcommand)]
+    Queue(queue::QueueCommand),
     /// List, start and stop channels (shortcuts for MQSC)
     #[command(subcommand)]
     Channel(ChannelCommand),

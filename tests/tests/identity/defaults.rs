@@ -1,6 +1,6 @@
 //! What the definitions of `ferrymq init` allow.
 
-use ferrymq_tests::command_line::json;
+use ferrymq_tests::command_line::{assert_has, check, json};
 
 use crate::identity::support::{add_user, cli, cli_error, one_node, run};
 
@@ -90,4 +90,53 @@ async fn regression_init_closes_queues_of_failed_messages_and_keeps_administrato
         &nodes,
         "browse ORDERS --channel ADMIN.SVRCONN --cert alice.crt --key alice.key --user alice --password-file password",
     );
+}
+
+#[tokio::test]
+async fn the_operator_is_told_what_stays_open_and_an_application_learns_no_closed_name() {
+    let nodes = one_node().await;
+    cli(&nodes, "init trial --port 0");
+    cli(&nodes, "mqsc -f trial/node1/objects.mqsc");
+    let as_app = |command: &str| {
+        cli_error(
+            &nodes,
+            &format!("{command} --channel APP.SVRCONN --cert app.crt --key app.key"),
+        )
+    };
+    let warning =
+        "PROFILE('**') gives GROUP('Applications') BROWSE,GET,PUT on the transmission queue BANK";
+    assert_has(
+        &nodes.define(1, "DEFINE QLOCAL(BANK) USAGE(XMITQ)").await,
+        &format!("FMQ8306W: {warning}"),
+    );
+    let (_, report) = check(&nodes.run_line(1, "config check"), 0);
+    assert_has(&report, warning);
+    assert!(!report.contains("no problems"), "{report}");
+    assert_has(&as_app("get bank"), "did you mean BANK?");
+    for (_, remedy) in report
+        .lines()
+        .filter_map(|line| line.split_once("close it with "))
+    {
+        run(&nodes, 1, remedy).await;
+    }
+    assert_has(
+        &check(&nodes.run_line(1, "config check"), 0).1,
+        "no problems",
+    );
+    assert_has(&as_app("get BANK"), "2035");
+
+    run(
+        &nodes,
+        1,
+        "SET AUTHREC OBJTYPE(QMGR) GROUP('Applications') AUTHADD(DSP)",
+    )
+    .await;
+    for command in ["get bank", "queue show bank"] {
+        let error = as_app(command);
+        assert!(error.contains("2085") && !error.contains("BANK"), "{error}");
+    }
+
+    add_user(&nodes, "shop");
+    let (_, remark) = check(&nodes.run_line(1, "auth user disable shop"), 0);
+    assert_has(&remark, "A certificate with CN=shop");
 }

@@ -74,6 +74,19 @@ async fn the_manual_locks_a_queue_manager_down() {
                 .contains("2035")
         );
     }
+    // The guide grants one put, and nothing else.
+    let shop =
+        "--channel APP.SVRCONN --cert shop.crt --key shop.key --user shop --password-file shop.pw";
+    for command in [
+        "get ORDERS",
+        "get QM2",
+        "get DEAD.LETTER.QUEUE",
+        "put ORDERS.QM2 x",
+        "pub news x",
+    ] {
+        let error = cli_error(nodes, &format!("{command} {shop}"));
+        assert!(error.contains("2035"), "{command}: {error}");
+    }
     assert_eq!(web.put("ORDERS", "shop", "secret of shop"), 403);
     assert_eq!(web.put("ORDERS", "alice", "secret of alice"), 201);
     let rights = cli(nodes, "auth explain shop ORDERS");

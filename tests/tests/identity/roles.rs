@@ -41,6 +41,7 @@ const TABLE: &[(&str, &str)] = &[
     ("Admin/CreateBackup", "A"),
     ("Admin/DescribeBackup", "A"),
     ("Admin/ListBackups", "A"),
+    ("Plans/CheckPlan", "ARDU"),
     ("Cluster/CreateJoinToken", "A"),
     ("Cluster/CreateClusterBackup", "A"),
     ("Cluster/RemoveMember", "A"),

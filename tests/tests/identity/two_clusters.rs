@@ -139,6 +139,11 @@ async fn the_partner_guide_joins_two_clusters_as_printed() {
     exchange(&mut ours, &mut bank).await;
     exchange(&mut bank, &mut ours).await;
 
+    // Closing the transmission queue does not close the route through QM1.
+    ours.mqsc(2, "DEFINE QREMOTE(BANK) RQMNAME(BANK) XMITQ(QM1)");
+    ours.app("put FROM.QM1@BANK relayed --persistent -m QM2");
+    assert_eq!(bank.app("get FROM.QM1 --wait 60s"), "relayed");
+
     for (side, other) in [(&ours, "BANK"), (&bank, "QM1")] {
         put_undeliverable(side, side.name(2), ("ORDERS", "")).await;
         get_report(side, "ORDERS", 2085);
@@ -149,6 +154,20 @@ async fn the_partner_guide_joins_two_clusters_as_printed() {
             let refused = side.run_as("app", &["browse", transmission_queue]);
             assert_has(&text(&refused.stderr), "2035");
         }
+        let queues = side.admin("queue list");
+        let local = queues
+            .lines()
+            .filter_map(|line| Some(line.split_once("\tQLOCAL")?.0));
+        let readable = local
+            .filter(|queue| !text(&side.run_as("app", &["get", queue]).stderr).contains("2035"));
+        assert_eq!(
+            Vec::from_iter(readable).join(" "),
+            format!("FROM.{other} ORDERS REPLY.{other}")
+        );
+        assert_eq!(
+            json(&side.admin("config check -ojson"))["warnings"],
+            serde_json::json!([])
+        );
     }
 }
 

@@ -267,3 +267,42 @@ fn the_first_steps_in_the_manual_work_as_printed() {
         assert!(out.contains(expected), "{heading}: {out}");
     }
 }
+
+#[test]
+fn queues_are_created_listed_and_shown_under_the_name_as_typed() {
+    let home = Home::new();
+    let dev = Dev::start(&home);
+    let run = |line: &str, code| dev.check(&Vec::from_iter(line.split(' ')), code);
+    run("queue create order-events --max-depth 7", 0);
+    run("queue create order-hints --non-persistent", 0);
+    assert_has(&run("queue create order-events", 1).1, "already exists");
+    run("put order-events x", 0);
+    dev.define(&[
+        "DEFINE QALIAS('orders') TARGET('order-events')",
+        "define ql(invoices)",
+    ]);
+    assert_eq!(
+        run("queue list order", 0).0,
+        "order-events\tQLOCAL\t1\t7\t0\tYES\norder-hints\tQLOCAL\t0\t5000\t0\tNO\norders\tQALIAS\t-\t-\t-\tNO\n"
+    );
+    assert!(!run("queue list", 0).0.contains("SYSTEM."));
+    assert_has(&run("queue list SYSTEM", 0).0, "SYSTEM.DEFAULT.LOCAL.QUEUE");
+    run("queue list ORDER", 4);
+    let shown = json(&run("queue show order-events -ojson", 0).0);
+    assert_eq!(shown["curdepth"], 1);
+    assert_eq!(shown["trigger"], "NO");
+
+    for command in [
+        "put invoices x",
+        "get invoices",
+        "browse INVOCIES",
+        "request invoices x",
+    ] {
+        assert_has(&run(command, 1).1, "did you mean INVOICES?");
+    }
+    assert_has(&run("queue show invoices", 1).1, "Did you mean 'INVOICES'?");
+    assert_has(
+        &dev.check(&["mqsc", "-e", "delete qa(orders)"], 10).0,
+        "FMQ8056I: Did you mean 'orders'?",
+    );
+}

@@ -9,5 +9,6 @@ mod helm;
 mod impersonation;
 mod manual;
 mod memory;
+mod plans;
 mod queue_names;
 pub(crate) mod shell;

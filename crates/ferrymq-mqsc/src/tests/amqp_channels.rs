@@ -203,7 +203,7 @@ fn attributes_that_cannot_work_are_reported() {
     let expected = [
         "AUTOQ('M') is unusable: there is no model queue M with DEFTYPE(PERMDYN)",
         "TPROOT('NONE') is unusable: there is no topic object NONE",
-        "USECLTID(YES) has no effect",
+        "USECLTID(YES) ends inbound connections",
     ];
     assert_eq!(found.len(), expected.len(), "{found:?}");
     for (found, expected) in found.iter().zip(expected) {

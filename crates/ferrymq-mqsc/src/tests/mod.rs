@@ -5,6 +5,7 @@
     reason = "tests"
 )]
 
+mod advice;
 mod amqp_channels;
 mod applications;
 mod channel_rules;

@@ -99,7 +99,30 @@ impl Caller {
     }
 
     pub(crate) fn error(&self, failure: Failure) -> CallError {
-        call_error(failure, self.queue_manager_name())
+        let similar = self.similar_queue(&failure);
+        let mut error = call_error(failure, self.queue_manager_name());
+        if let Some(similar) = similar {
+            error.text = format!("{}; did you mean {similar}?", error.text);
+        }
+        error
+    }
+
+    /// For a 2085 without an explanation: a queue with nearly that name, which the caller may open.
+    fn similar_queue(&self, failure: &Failure) -> Option<QueueName> {
+        if failure.reason != ReasonCode::UNKNOWN_OBJECT_NAME {
+            return None;
+        }
+        let (Some(name), None) = failure.clone().into_parts() else {
+            return None;
+        };
+        let may_know = |queue: &QueueName| {
+            let (asker, queue) = (&self.client.asker, ObjectName::local(queue.clone()));
+            [Authority::Put, Authority::Get, Authority::Browse]
+                .into_iter()
+                .any(|it| asker.could_open(self.queue_manager(), &queue, &[it]))
+        };
+        ferrymq_mqsc::similar_queue(&self.definitions(), &QueueName::new(&name).ok()?, may_know)
+            .cloned()
     }
 
     /// Looks up one of the user's units of work.

@@ -1,7 +1,7 @@
 //! What a change of definitions means for failed messages.
 
 use ferrymq_engine::{DeadLetterReply, DeadLetterRequest};
-use ferrymq_mqsc::{Answer, dead_letter_problem, exclusive_model_problem};
+use ferrymq_mqsc::{Answer, dead_letter_problem, exclusive_model_problem, exposed_by};
 use ferrymq_objects::{Action, AttributeValue, DeleteKind, ObjectKind, OperatorMessage};
 use ferrymq_types::QueueName;
 
@@ -9,8 +9,44 @@ use super::Executor;
 use crate::engine_thread::dead_letters::ask;
 
 impl Executor<'_> {
+    /// The warnings for queues that an applied action leaves open to applications, and for a backout queue that does not exist.
+    async fn queue_warnings(&self, action: &Action) -> Vec<OperatorMessage> {
+        let objects = self.objects();
+        let exposed = exposed_by(&objects, action).into_iter();
+        let mut warnings: Vec<_> = exposed
+            .map(|text| OperatorMessage {
+                id: "FMQ8306W",
+                text,
+            })
+            .collect();
+        if let Action::Define {
+            name, attributes, ..
+        }
+        | Action::Alter {
+            name, attributes, ..
+        } = action
+            && let Some(target) = attributes.get("BOQNAME").and_then(AttributeValue::as_str)
+            && let Ok(queue) = QueueName::new(target)
+            && !objects.queues.contains_key(&queue)
+            && objects.resolve_for_output(&queue, None).is_err()
+            && matches!(self.is_dynamic(target).await, Ok(None))
+        {
+            let text = format!(
+                "{name}: its backout queue {queue} does not exist, so failed messages cannot go there; define it, or correct BOQNAME."
+            );
+            warnings.push(OperatorMessage {
+                id: "FMQ8301W",
+                text,
+            });
+        }
+        warnings
+    }
+
     /// After a successful change: releases a faulted queue on `GET(ENABLED)`, and warns of unusable targets, exclusive `AUTOQ` models and removed dead letters.
-    pub(super) async fn follow_up(&self, action: Option<&Action>, answer: Answer) -> Answer {
+    pub(super) async fn follow_up(&self, action: Option<&Action>, mut answer: Answer) -> Answer {
+        if let Some(action) = action.filter(|_| answer.is_done()) {
+            answer = answer.with_remarks(&Box::pin(self.queue_warnings(action)).await);
+        }
         let (kind, name, get) = match action.filter(|_| answer.is_done()) {
             Some(Action::Alter {
                 kind,

@@ -22,7 +22,7 @@ use crate::channels::diagnose;
 use crate::engine_thread::handle::unexpected;
 
 /// The queue of a command that displays exactly one.
-fn single_queue(display: &Display) -> Option<QueueName> {
+pub(super) fn single_queue(display: &Display) -> Option<QueueName> {
     match (&display.noun, &display.name) {
         (DisplayNoun::Queue { .. } | DisplayNoun::QueueStatus, Pattern::Exact(name)) => {
             QueueName::new(name).ok()

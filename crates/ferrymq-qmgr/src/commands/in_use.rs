@@ -79,10 +79,7 @@ impl<'a> Executor<'a> {
         match needed(&self.objects(), action) {
             None => Ok(None),
             Some(Resting::Channel(name)) => {
-                let resolved = members::check_resolved(self.local, name.as_str()).await;
-                resolved.map_err(|reason| Answer::failed(reason, name.as_str()))?;
-                let others = self.others(action, name.as_str());
-                others.run(ChangeStep::CheckResolved, None).await?;
+                self.check_resolved(action, name.as_str()).await?;
                 Ok(None)
             }
             Some(Resting::Queue(queue)) => {
@@ -92,6 +89,36 @@ impl<'a> Executor<'a> {
                 Ok(Some((queue, others)))
             }
         }
+    }
+
+    /// No member has a batch of the channel in doubt.
+    pub(super) async fn check_resolved(
+        &self,
+        action: &Action,
+        channel: &str,
+    ) -> Result<(), Box<Answer>> {
+        let here = members::check_resolved(self.local, channel).await;
+        here.map_err(|reason| Answer::failed(reason, channel))?;
+        self.others(action, channel)
+            .run(ChangeStep::CheckResolved, None)
+            .await
+    }
+
+    /// Every member can delete the channel.
+    pub(super) async fn check_unused(
+        &self,
+        action: &Action,
+        channel: &str,
+    ) -> Result<(), Box<Answer>> {
+        // That definition makes no channel, so what runs under its name is not affected.
+        if self.is_cluster_sender(channel) {
+            return Ok(());
+        }
+        let here = members::check_unused(self.local, channel).await;
+        here.map_err(|reason| Answer::failed(reason, channel))?;
+        self.others(action, channel)
+            .run(ChangeStep::CheckUnused, None)
+            .await
     }
 
     /// No member discards a message before all have said that the queue is not in use.

@@ -48,13 +48,13 @@ pub(super) struct ManagedQueues {
 
 impl Executor<'_> {
     /// Refuses to take its topic from a defined subscription that has messages. In a uniform cluster it always may have some on their way.
-    pub(super) async fn topic_in_use(&self, action: Option<&Action>) -> Option<Answer> {
+    pub(super) async fn topic_in_use(
+        &self,
+        action: Option<&Action>,
+        before: &Definitions,
+    ) -> Option<Answer> {
         let filled = self.managed_queues(action).await?.filled;
-        let before = self.server.host().metadata().definitions();
-        let (mut after, command) = (
-            Definitions::clone(&before),
-            self.command(action?.clone()).ok()?,
-        );
+        let (mut after, command) = (before.clone(), self.command(action?.clone()).ok()?);
         after
             .apply(before.applied_index.saturating_add(1), &command)
             .ok()?;

@@ -193,6 +193,21 @@ async fn connect<T>(
     Some((UniformMemberClient::new(channel), request))
 }
 
+/// The answer to a command that another member has refused.
+pub(super) fn refusal_by(name: &QueueManagerName, object: &str, reason: ReasonCode) -> Answer {
+    if reason != ReasonCode::Q_MGR_NOT_AVAILABLE {
+        let place = format!("{object} on member {name}");
+        return Answer::failed(reason, &place);
+    }
+    let message = OperatorMessage {
+        id: "FMQ9661E",
+        text: format!(
+            "Member {name} cannot say whether {object} is in use there. Start it, or take it out of the uniform cluster with RESET CLUSTER, and repeat the command."
+        ),
+    };
+    Answer::message(&message, reason)
+}
+
 /// The other members that have the object of a command. There are none outside a uniform cluster.
 pub(super) struct Others<'a> {
     server: &'a Arc<CommandServer>,
@@ -222,18 +237,7 @@ impl Others<'_> {
         let Some((name, reason)) = failures.next() else {
             return Ok(());
         };
-        let object = &self.object;
-        if reason != ReasonCode::Q_MGR_NOT_AVAILABLE {
-            let place = format!("{object} on member {name}");
-            return Err(Box::new(Answer::failed(reason, &place)));
-        }
-        let message = OperatorMessage {
-            id: "FMQ9661E",
-            text: format!(
-                "Member {name} cannot say whether {object} is in use there. Start it, or take it out of the uniform cluster with RESET CLUSTER, and repeat the command."
-            ),
-        };
-        Err(Box::new(Answer::message(&message, reason)))
+        Err(Box::new(refusal_by(name, &self.object, reason)))
     }
 
     /// Closes the queue on all of them, or on none.

@@ -18,6 +18,8 @@ pub(crate) struct ReserveKeyIndex {
     queue: String,
     #[prost(bool, tag = "2")]
     has_one_key: bool,
+    #[prost(bool, tag = "3")]
+    is_dry_run: bool,
 }
 
 impl MemberCall for ReserveKeyIndex {
@@ -44,7 +46,8 @@ impl ReserveKeyIndex {
         } else {
             depth
         };
-        let reserved = memory.reserve_key_index((handle.name().clone(), queue), depth, keys);
+        let reserved =
+            memory.reserve_key_index((handle.name().clone(), queue), depth, keys, self.is_dry_run);
         Ok(reserved.err().unwrap_or_default())
     }
 }
@@ -86,7 +89,11 @@ pub(super) fn new_key<'a>(
 
 impl Executor<'_> {
     /// Asks every member that has the queue. One that does not answer holds up no change.
-    pub(super) async fn refusal_of_order_key(&self, action: &Action) -> Option<Answer> {
+    pub(super) async fn refusal_of_order_key(
+        &self,
+        action: &Action,
+        is_dry_run: bool,
+    ) -> Option<Answer> {
         let objects = self.objects();
         let (queue, key) = new_key(&objects, action)?;
         let dynamic = self.dynamic_queues(Some(vec![queue.clone()])).await.ok()?;
@@ -98,6 +105,7 @@ impl Executor<'_> {
         let call = ReserveKeyIndex {
             queue: queue.to_string(),
             has_one_key: key == LocalQueue::SINGLE_ORDER_KEY,
+            is_dry_run,
         };
         let answers = self
             .server

@@ -165,6 +165,11 @@ impl Executor<'_> {
             QueueName::new(name).ok().filter(|_| kind.is_queue())
         });
         let named: Vec<QueueName> = named.collect();
+        self.has_dynamic_queue(named).await
+    }
+
+    /// Whether a member has a dynamic queue with one of these names.
+    pub(super) async fn has_dynamic_queue(&self, named: Vec<QueueName>) -> bool {
         if named.is_empty() {
             return false;
         }

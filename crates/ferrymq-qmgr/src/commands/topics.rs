@@ -155,8 +155,8 @@ impl Executor<'_> {
         }
     }
 
-    /// `DELETE SUB` of an application's subscription, if it is one: no command made it.
-    pub(super) async fn delete_subscription(&self, name: &str) -> Option<Answer> {
+    /// Refuses to delete a subscription while publications may be on their way to its `DEST` queue.
+    pub(super) async fn awaited_publications(&self, name: &str) -> Option<Answer> {
         let homes = self.topic_homes();
         let found = subscriptions::find(&self.local.handle.connect(), name).await;
         if let Ok(Some(found)) = found
@@ -164,6 +164,14 @@ impl Executor<'_> {
             && let Err(why) = Box::pin(subscriptions::check_arrived(&homes)).await
         {
             return Some(not_now(name, why));
+        }
+        None
+    }
+
+    /// `DELETE SUB` of an application's subscription, if it is one: no command made it.
+    pub(super) async fn delete_subscription(&self, name: &str) -> Option<Answer> {
+        if let Some(refusal) = self.awaited_publications(name).await {
+            return Some(refusal);
         }
         let defined = KeptName::new(KeptKind::Subscription, name).ok();
         if defined.is_some_and(|name| self.objects().kept.contains_key(&name)) {
@@ -221,7 +229,51 @@ impl Executor<'_> {
         &self,
         action: &Action,
     ) -> Result<Option<Prepared>, Box<Answer>> {
-        if let Some(topic) = moved_topic(&self.objects(), action) {
+        let Some((name, terms)) = Box::pin(self.wanted_terms(action, &self.objects())).await?
+        else {
+            return Ok(None);
+        };
+        match Box::pin(self.prepare_subscription(&name, &terms)).await {
+            Ok(prepared) => Ok(Some(prepared)),
+            Err(failure) => Err(self.not_prepared(&name, failure).await),
+        }
+    }
+
+    /// As [`Self::check_subscription`], for the definitions of a dry run. It claims no name.
+    pub(super) async fn preview_subscription(
+        &self,
+        action: &Action,
+        objects: &QueueManager,
+    ) -> Result<(), Box<Answer>> {
+        let Some((name, terms)) = Box::pin(self.wanted_terms(action, objects)).await? else {
+            return Ok(());
+        };
+        if let Err(failure) = Box::pin(self.check_ready(&name, &terms)).await {
+            return Err(self.not_prepared(&name, failure).await);
+        }
+        if spans_cluster(objects, &terms)
+            && let Some(answer) = Box::pin(self.elsewhere(&name)).await
+        {
+            return Err(Box::new(answer));
+        }
+        Ok(())
+    }
+
+    async fn not_prepared(&self, name: &str, failure: Failure) -> Box<Answer> {
+        if failure.reason == ReasonCode::HOME_NOT_AVAILABLE {
+            return Box::new(not_now(name, failure));
+        }
+        let elsewhere = Box::pin(self.elsewhere(name)).await;
+        Box::new(elsewhere.unwrap_or_else(|| Answer::failed(failure.reason, name)))
+    }
+
+    /// The name and the valid terms of the subscription that an action defines or alters.
+    async fn wanted_terms(
+        &self,
+        action: &Action,
+        objects: &QueueManager,
+    ) -> Result<Option<(String, SubscriptionTerms)>, Box<Answer>> {
+        if let Some(topic) = moved_topic(objects, action) {
             Box::pin(self.check_topic_users(topic)).await?;
         }
         let (name, given, like, is_new) = match action {
@@ -259,7 +311,6 @@ impl Executor<'_> {
         if !is_new && let Some(answer) = Box::pin(self.elsewhere(name)).await {
             return Err(Box::new(answer));
         }
-        let objects = self.objects();
         let source = like.unwrap_or(SUBSCRIPTION.default_object());
         let source = KeptName::new(KeptKind::Subscription, source).ok();
         let source = source.and_then(|name| objects.kept.get(&name));
@@ -277,22 +328,14 @@ impl Executor<'_> {
             };
             Box::new(Answer::message(&message, reason))
         };
-        let terms = wanted.terms(&objects);
+        let terms = wanted.terms(objects);
         let terms = terms.map_err(|error| refused(error.to_string(), error.reason()))?;
         if let Err(error) = Selector::parse_for_consumer(&terms.selector)
             && !terms.selector.is_empty()
         {
             return Err(refused(format!("selector {error}"), error.reason()));
         }
-        match Box::pin(self.prepare_subscription(name, &terms)).await {
-            Ok(prepared) => Ok(Some(prepared)),
-            Err(failure) if failure.reason == ReasonCode::HOME_NOT_AVAILABLE => {
-                Err(Box::new(not_now(name, failure)))
-            }
-            Err(failure) => Err(Box::pin(self.elsewhere(name))
-                .await
-                .map_or_else(|| failed(failure.reason), Box::new)),
-        }
+        Ok(Some((name.clone(), terms)))
     }
 
     /// The subscriptions that name a topic object must have their earlier publications before its topic string changes.
@@ -322,11 +365,8 @@ impl Executor<'_> {
         Ok(())
     }
 
-    async fn prepare_subscription(
-        &self,
-        name: &str,
-        terms: &SubscriptionTerms,
-    ) -> Result<Prepared, Failure> {
+    /// There is room for the subscription, and it would miss no publication. Returns whether it is new.
+    async fn check_ready(&self, name: &str, terms: &SubscriptionTerms) -> Result<bool, Failure> {
         let (homes, engine) = (self.topic_homes(), self.local.handle.connect());
         let found = subscriptions::find(&engine, name).await?;
         if terms.destination.is_none() && found.is_none_or(|it| it.queue.is_none()) {
@@ -342,6 +382,16 @@ impl Executor<'_> {
             }
             Some(_) => {}
         }
+        Ok(before.is_none())
+    }
+
+    async fn prepare_subscription(
+        &self,
+        name: &str,
+        terms: &SubscriptionTerms,
+    ) -> Result<Prepared, Failure> {
+        let is_new = Box::pin(self.check_ready(name, terms)).await?;
+        let homes = self.topic_homes();
         let home = if spans_cluster(&self.objects(), terms) {
             Some(
                 homes
@@ -352,7 +402,7 @@ impl Executor<'_> {
             None
         };
         let publications = subscriptions::catch_up(&homes).await?;
-        if before.is_none() && !terms.request_only {
+        if is_new && !terms.request_only {
             publications.check_retained(terms.clone(), false).await?;
         }
         Ok(Prepared {

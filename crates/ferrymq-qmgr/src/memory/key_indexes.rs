@@ -37,21 +37,28 @@ impl KeyIndexes {
         if bytes > free {
             return Err(free);
         }
-        all.insert(place, (bytes, until));
+        if now < until {
+            all.insert(place, (bytes, until));
+        }
         Ok(())
     }
 }
 
 impl Memory {
-    /// Fails with the cause if an index of so many messages and keys would stop puts.
+    /// Fails with the cause if an index of so many messages and keys would stop puts. A dry run reserves nothing.
     pub(crate) fn reserve_key_index(
         &self,
         place: Place,
         messages: u64,
         keys: u64,
+        is_dry_run: bool,
     ) -> Result<(), String> {
         let (bytes, now) = (messages * MESSAGE_BYTES + keys * KEY_BYTES, Instant::now());
-        let until = now + Duration::from_micros(messages * SCAN_MICROS);
+        let until = if is_dry_run {
+            now
+        } else {
+            now + Duration::from_micros(messages * SCAN_MICROS)
+        };
         let free = (self.limit / 100 * REFUSE_PERCENT).saturating_sub(self.used());
         self.key_indexes.reserve(place, (bytes, until), free, now).map_err(|free| {
             let (needed, free) = (bytes.div_ceil(MIB), free / MIB);

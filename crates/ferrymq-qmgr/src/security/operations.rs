@@ -157,6 +157,12 @@ impl AdminRequest for crate::schema::admin::v1::CreateClusterBackupRequest {
     }
 }
 
+impl AdminRequest for crate::schema::admin::v1::CheckPlanRequest {
+    fn operation(&self) -> Operation {
+        Operation::new("check-plan", Display, &self.queue_manager)
+    }
+}
+
 macro_rules! operations {
     ($($request:ident($binding:pat) => $operation:expr;)+) => {
         $(impl AdminRequest for pb::$request {

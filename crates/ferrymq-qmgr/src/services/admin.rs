@@ -551,7 +551,7 @@ fn backup_refused(error: &BackupError) -> Status {
     call_error_with(reason, error.to_string()).to_status()
 }
 
-fn run_response(answer: Answer) -> pb::RunMqscResponse {
+pub(super) fn run_response(answer: Answer) -> pb::RunMqscResponse {
     let objects = answer
         .objects
         .into_iter()

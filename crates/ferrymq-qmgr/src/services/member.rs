@@ -11,6 +11,7 @@ use tokio::time::timeout;
 use tonic::{Request, Response, Status, Streaming};
 
 use crate::backup::{self, BackupResults};
+use crate::commands::dry_run::CheckIdle;
 use crate::commands::order_keys::ReserveKeyIndex;
 use crate::commands::{CommandServer, members};
 use crate::dynamic_queues::FindDynamic;
@@ -83,6 +84,7 @@ async fn answer(
         FindPut::KIND => serve(body, |call: FindPut| call.answer(&local.handle)).await,
         PauseCall::KIND => serve(body, |call: PauseCall| call.answer(&local.handle)).await,
         AskUse::KIND => serve(body, |call: AskUse| call.answer(&local.handle)).await,
+        CheckIdle::KIND => serve(body, |call: CheckIdle| call.answer(&local.handle)).await,
         ReserveKeyIndex::KIND => {
             let memory = server.host().memory();
             serve(body, |call: ReserveKeyIndex| {

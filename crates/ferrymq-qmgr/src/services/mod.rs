@@ -12,6 +12,7 @@ pub(crate) mod member;
 pub(crate) mod messaging;
 pub(crate) mod monitor;
 pub(crate) mod placement;
+pub(crate) mod plans;
 pub(crate) mod replication;
 mod server_trait;
 

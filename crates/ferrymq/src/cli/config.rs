@@ -7,7 +7,11 @@ use clap::{Args, Subcommand, ValueEnum};
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConfigCommand {
     /// Print a queue manager's definitions as MQSC, for `config apply` or as a backup
-    Export,
+    Export {
+        /// Leave out what belongs to this installation: REPLICAS, UNICLUS and the CONNAME of cluster receivers
+        #[arg(long)]
+        portable: bool,
+    },
     /// Show the results of the node's startup scripts; exits with status 10 if any command failed
     Autoconfig,
     /// Report definitions that have no effect or refer to missing objects
@@ -18,14 +22,14 @@ pub(crate) enum ConfigCommand {
     },
     /// Show the changes that `config apply` would make; exits with status 9 if there are any
     Diff(PlanArgs),
-    /// Create or update objects to match an MQSC script
+    /// Create or update objects to match an MQSC script, all or none
     Apply {
         #[command(flatten)]
         plan: PlanArgs,
         /// Do not overwrite objects changed after this definitions version, which `config diff` prints [default: the current version]
         #[arg(long, value_name = "VERSION")]
         based_on: Option<u64>,
-        /// Show the changes without applying them
+        /// Show and check the changes without applying them
         #[arg(long)]
         dry_run: bool,
     },

@@ -1,5 +1,6 @@
 //! `ferrymq config`: definitions as code.
 
+mod apply;
 mod discards;
 mod import;
 mod runner;
@@ -8,14 +9,13 @@ use std::path::Path;
 
 use ferrymq_conversion::text_file::Syntax;
 use ferrymq_mqsc::{
-    Change, FindingKind, Judgement, Rehearsal, ScriptCommand, Verdict, findings, propose,
-    read_script, risks,
+    Change, FindingKind, Judgement, Rehearsal, ScriptCommand, Subject, Verdict, export_portable,
+    findings, propose, read_script, risks,
 };
 use serde::Serialize;
 
 use crate::cli::{ConfigCommand, PlanArgs};
 use crate::failure::Failure;
-use crate::input;
 use crate::invocation::{Connected, Invocation, Retry};
 use crate::output::plural;
 use crate::text_input::read_text;
@@ -26,7 +26,7 @@ pub(crate) async fn run(
     command: ConfigCommand,
 ) -> Result<(), Failure> {
     match command {
-        ConfigCommand::Export => export(invocation).await,
+        ConfigCommand::Export { portable } => export(invocation, portable).await,
         ConfigCommand::Autoconfig => autoconfig(invocation).await,
         ConfigCommand::Check { file } => check(invocation, file.as_deref()).await,
         ConfigCommand::Diff(args) => diff(invocation, &args).await,
@@ -34,7 +34,7 @@ pub(crate) async fn run(
             plan,
             based_on,
             dry_run,
-        } => apply(invocation, &plan, based_on, dry_run).await,
+        } => apply::run(invocation, &plan, based_on, dry_run).await,
         ConfigCommand::Import {
             from,
             file,
@@ -139,9 +139,13 @@ struct ExportDocument {
     lines: Vec<String>,
 }
 
-async fn export(invocation: &mut Invocation) -> Result<(), Failure> {
+async fn export(invocation: &mut Invocation, portable: bool) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::Yes).await?;
-    let (lines, _) = exported(&connected).await?;
+    let lines = if portable {
+        export_portable(rehearsal(&connected).await?.0.queue_manager())
+    } else {
+        exported(&connected).await?.0
+    };
     let output = &mut invocation.output;
     if !output.is_text() {
         return output.document(&ExportDocument { lines });
@@ -223,7 +227,7 @@ async fn check(invocation: &mut Invocation, file: Option<&Path>) -> Result<(), F
         for warning in &warnings {
             output.remark(&format!("warning: {warning}"));
         }
-        if !failed && found.is_empty() {
+        if !failed && found.is_empty() && warnings.is_empty() {
             output.remark("no problems found in the definitions");
         }
     } else {
@@ -294,7 +298,7 @@ async fn planned(
     let script = read(&args.file)?;
     let connected = invocation.connect(Retry::Yes).await?;
     let (now, version) = rehearsal(&connected).await?;
-    let proposal = propose(&now, &script, args.prune);
+    let mut proposal = propose(&now, &script, args.prune);
     let output = &invocation.output;
     for left_out in &proposal.left_out {
         let (line, text) = (left_out.line, &left_out.text);
@@ -305,7 +309,16 @@ async fn planned(
     for wrong in &proposal.wrong {
         output.remark(&format!("line {}: {}", wrong.line, wrong.text));
     }
+    // A failed export leaves an empty file.
+    if proposal.left_out.len() == script.len() {
+        let path = args.file.display();
+        return Err(Failure::Usage(format!(
+            "{path} defines nothing, so nothing was changed; check the command that wrote it"
+        )));
+    }
     if proposal.wrong.is_empty() {
+        // A run that is interrupted must not leave a channel without the records that guard it.
+        proposal.changes.sort_by_key(adds_channel);
         discards::warn(invocation, &connected, &now, &proposal.changes).await?;
         return Ok((connected, proposal.changes, version));
     }
@@ -315,6 +328,10 @@ async fn planned(
         plural(count, "command")
     );
     Err(Failure::Usage(text))
+}
+
+fn adds_channel(change: &Change) -> bool {
+    matches!(change, Change::Add(new) if matches!(new.subject, Subject::Object { kind, .. } if kind.is_channel()))
 }
 
 async fn diff(invocation: &mut Invocation, args: &PlanArgs) -> Result<(), Failure> {
@@ -340,70 +357,4 @@ async fn diff(invocation: &mut Invocation, args: &PlanArgs) -> Result<(), Failur
     } else {
         Err(Failure::Differences)
     }
-}
-
-async fn apply(
-    invocation: &mut Invocation,
-    args: &PlanArgs,
-    based_on: Option<u64>,
-    dry_run: bool,
-) -> Result<(), Failure> {
-    let (connected, changes, version) = planned(invocation, args).await?;
-    let statements = changes.iter().flat_map(Change::statements).collect();
-    let mut runner = Runner::new(connected, based_on.unwrap_or(version), statements);
-    let is_text = invocation.output.is_text();
-    if is_text {
-        invocation
-            .output
-            .lines(changes.iter().flat_map(Change::lines))?;
-        invocation.output.flush()?;
-    }
-    let removed = changes.iter().filter(|c| matches!(c, Change::Remove(_)));
-    let removed = removed.count();
-    if !dry_run && removed > 0 && !invocation.options.yes {
-        confirm(invocation, removed)?;
-    }
-    let mut documents: Vec<ChangeDocument> = changes.iter().map(ChangeDocument::new).collect();
-    let mut refused = 0_usize;
-    for document in documents.iter_mut().filter(|_| !dry_run) {
-        for _ in &document.commands {
-            let refusal = runner.next_refusal(invocation).await?;
-            document.refused = document.refused.take().or(refusal);
-        }
-        if let Some(why) = &document.refused {
-            refused = refused.saturating_add(1);
-            let subject = &document.subject;
-            invocation
-                .output
-                .remark(&format!("{subject} was not changed: {why}"));
-        }
-    }
-    if !is_text {
-        invocation.output.document(&PlanDocument {
-            version,
-            changes: documents,
-            dry_run,
-        })?;
-    }
-    if refused == 0 {
-        return Ok(());
-    }
-    let made = changes.len().saturating_sub(refused);
-    let done = format!("{made} of {} applied", plural(changes.len(), "change"));
-    Err(Failure::Partly { done, cause: None })
-}
-
-/// Whether the user means it.
-fn confirm(invocation: &Invocation, removed: usize) -> Result<(), Failure> {
-    let question = format!(
-        "Remove {}? Type the number: ",
-        plural(removed, "definition")
-    );
-    if input::is_terminal() && input::confirms(&invocation.output, &question, &removed.to_string())?
-    {
-        return Ok(());
-    }
-    let text =
-        "removing definitions needs confirmation: pass --yes, or type their number at the prompt";
-    Err(Failure::Usage(text.to_owned()))
 }

@@ -24,6 +24,7 @@ mod man;
 mod mqsc;
 mod put;
 mod qmgr;
+mod queue;
 mod rc;
 mod replica;
 mod reply;
@@ -173,6 +174,7 @@ async fn perform(invocation: &mut Invocation, command: Command) -> Result<(), Fa
         Command::Reply(args) => reply::run(invocation, args).await,
         Command::Pub(args) => topics::publish(invocation, *args).await,
         Command::Sub(args) => topics::subscribe(invocation, *args).await,
+        Command::Queue(command) => queue::run(invocation, command).await,
         Command::Channel(command) => channel::run(invocation, command).await,
         Command::Config(command) => config::run(invocation, command).await,
         Command::Auth(command) => auth::run(invocation, command).await,
@@ -319,6 +321,7 @@ fn limit(cli: &Cli) -> Option<Duration> {
             | Command::Context(_)
             | Command::Browse(_)
             | Command::Auth(_)
+            | Command::Queue(_)
             | Command::Channel(_)
             | Command::Cluster(_)
             | Command::Qmgr(QmgrCommand::List)

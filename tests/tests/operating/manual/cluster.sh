@@ -30,6 +30,7 @@ FERRYMQ_QMGR=QM2 doc channels/defining-a-channel.1 O=Example O=FerryMQ
 doc channels/defining-a-channel.2 O=Example O=FerryMQ 'qm2.example(1414)' "$qm2"
 ferrymq put ORDERS.QM2 order
 ferrymq get ORDERS -m QM2 --wait 60s
+application_reads cluster ORDERS
 doc channels/status.1
 printed 'STATUS(RUNNING)'
 doc channels/events-and-statistics.1
@@ -102,5 +103,12 @@ printed 'CLUSQMGR(QM2)'
 for queue in ORDERS SALES ORDERS@ANY.CLUSTER; do ferrymq put $queue order --persistent; done
 ferrymq pub ferry/dover order --persistent
 eventually 'FERRYMQ_QMGR=QM2 depth ORDERS 4'
+application_reads cluster
 doc cluster-queues/suspending-and-removing-members.2
 eventually 'ferrymq put ORDERS order 2>&1 | grep 2085'
+
+doc dead-letters/dead-letters.1
+mqsc 'DEFINE QLOCAL(ORDERS) BOTHRESH(1)'
+fail 1 broken ORDERS
+eventually 'depth DLQ.ORDERS 1'
+application_reads cluster ORDERS

@@ -50,3 +50,19 @@ serve_cluster() {
 
 # listener NODE KEY: an address from the node's [listen].
 listener() { sed -n "s/^$2 = \"\(.*\)\"/\1/p" ~/cluster/node"$1"/ferrymq.toml | head -1; }
+
+# application_reads DIR QUEUE...: the application of that cluster can read these local queues of the current queue manager and no others,
+# and no record exposes a transmission queue or failed messages.
+application_reads() {
+    local directory=~/$1 queues queue status readable=()
+    shift
+    queues=$({ ferrymq queue list; ferrymq queue list SYSTEM.CLUSTER.TRANSMIT; } | awk '$2 == "QLOCAL" { print $1 }')
+    for queue in $queues; do
+        status=0
+        ferrymq browse "$queue" --channel APP.SVRCONN --cert "$directory/certs/app.crt" --key "$directory/certs/app.key" >/dev/null || status=$?
+        [[ $status == [045] ]]
+        if ((status != 5)); then readable+=("$queue"); fi
+    done
+    [ "${readable[*]}" = "$*" ]
+    [ "$(ferrymq config check -o json | jq -c .warnings)" = '[]' ]
+}

@@ -9,6 +9,7 @@ ferrymq put -m QM3 ORDERS 'moves with QM3' --url "https://$(listener 3 mq)"
 doc scaling/create-a-queue-manager.1
 printed 'QM4 is active on'
 ferrymq replica status --wait
+application_reads cluster ORDERS
 doc scaling/balance-the-nodes.1
 doc scaling/move-a-queue-manager.1
 printed 'QM4 runs on node3'

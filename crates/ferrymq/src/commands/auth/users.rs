@@ -102,11 +102,17 @@ fn unchanged(name: String) -> pb::UpdateUserRequest {
 }
 
 async fn update(invocation: &mut Invocation, change: pb::UpdateUserRequest) -> Result<(), Failure> {
+    let disabled = (change.disabled == Some(true)).then(|| change.name.clone());
     let updated = connect(invocation)
         .await?
         .auth()
         .update_user(change)
         .await?;
+    if let Some(name) = disabled {
+        invocation.output.remark(&format!(
+            "warning: this refuses only the password and tokens of {name}. A certificate with CN={name}, or an MCAUSER of that name, still works: revoke the certificate, or block the user with SET CHLAUTH TYPE(BLOCKUSER)"
+        ));
+    }
     report(invocation, "Updated", &updated.user.unwrap_or_default())
 }
 

@@ -47,6 +47,26 @@ impl Runner {
         &mut self,
         invocation: &Invocation,
     ) -> Result<Option<String>, Failure> {
+        let answer = self.next_answer(invocation).await?;
+        Ok((!succeeded(&answer)).then(|| answer.lines.join(" ")))
+    }
+
+    /// Whether further commands have already run, in the batch of the last answer.
+    pub(super) fn has_answers(&self) -> bool {
+        !self.answers.is_empty()
+    }
+
+    /// Replaces the commands that have not been sent. The new ones may overwrite what the earlier ones changed.
+    pub(super) fn continue_with(&mut self, pending: VecDeque<Statement>) {
+        self.overwritten
+            .extend(pending.iter().filter_map(|it| it.action()?.key()));
+        self.pending = pending;
+    }
+
+    pub(super) async fn next_answer(
+        &mut self,
+        invocation: &Invocation,
+    ) -> Result<RunMqscResponse, Failure> {
         if self.answers.is_empty() {
             Box::pin(self.send(invocation)).await?;
         }
@@ -57,15 +77,18 @@ impl Runner {
         for discard in answer.lines.iter().filter(|it| it.starts_with("FMQ8304W")) {
             invocation.output.remark(discard);
         }
-        Ok((!succeeded(&answer)).then(|| answer.lines.join(" ")))
+        Ok(answer)
     }
 
     async fn send(&mut self, invocation: &Invocation) -> Result<(), Failure> {
         let client = invocation.client_for_one(&self.connected);
         let (admin, queue_manager) = (client.admin(), self.connected.queue_manager());
-        let batch = self.take_batch();
+        let (statements, batch): (Vec<_>, Vec<_>) = self.take_batch().into_iter().unzip();
         if !batch.is_empty() {
             self.answers = admin.run_mqsc_commands(&queue_manager, batch).await?.into();
+            for (statement, answer) in statements.iter().zip(&self.answers) {
+                self.seen.note(statement, answer);
+            }
         } else if let Some(statement) = self.pending.pop_front() {
             let (command, seen) = (statement.to_string(), self.seen.before(&statement));
             let answer = admin
@@ -79,7 +102,7 @@ impl Runner {
         Ok(())
     }
 
-    fn take_batch(&mut self) -> Vec<String> {
+    fn take_batch(&mut self) -> Vec<(Statement, String)> {
         let only_adds = |statement: &mut Statement| {
             let key = statement.action().and_then(|action| action.key());
             key.is_some_and(|key| !self.overwritten.contains(&key))
@@ -91,7 +114,7 @@ impl Runner {
         {
             let command = statement.to_string();
             bytes += command.len();
-            batch.push(command);
+            batch.push((statement, command));
         }
         batch
     }

@@ -1,0 +1,199 @@
+//! Transmission queues and queues of failed messages that a generic profile opens along with ordinary queues. They hold messages that
+//! were addressed to other queues, whose records then no longer protect them.
+
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, BTreeSet};
+
+use ferrymq_authority::{User, grants, records_decide};
+use ferrymq_objects::{
+    Action, Authority, AuthorityObject, AuthorityProfile, Entity, ExpiryAction, LocalQueue, Queue,
+    QueueManager, Usage, quote,
+};
+use ferrymq_types::QueueName;
+
+const ACCESS: [Authority; 3] = [Authority::Browse, Authority::Get, Authority::Put];
+
+/// With more queues, a `DEFINE` does not search them for a `BOQNAME` that names the new one: a script would take quadratic time.
+const SEARCHED_MAX: usize = 500;
+
+/// Queues by name, with the word for their purpose.
+type Purposes = BTreeMap<QueueName, &'static str>;
+
+/// A warning, with its remedy, for each such queue and each user or group.
+pub(crate) fn exposures(objects: &QueueManager) -> Vec<String> {
+    let review = Review::new(objects);
+    review.warnings(review.all())
+}
+
+/// The warnings for the queues to which an applied `action` has given such a purpose.
+#[must_use]
+pub fn exposed_by(objects: &QueueManager, action: &Action) -> Vec<String> {
+    if !records_decide(objects) {
+        return Vec::new();
+    }
+    let mut found = Purposes::new();
+    if let Some(queue) = changed_queue(objects, action) {
+        add_purposes(objects, queue, &mut found);
+        let name = &queue.base().name;
+        let mut locals = objects.queues.values().filter_map(settings);
+        if objects.queues.len() <= SEARCHED_MAX
+            && locals.any(|it| it.backout_requeue_name.as_ref() == Some(name))
+        {
+            found.entry(name.clone()).or_insert("backout");
+        }
+    }
+    Review::new(objects).warnings(&found)
+}
+
+fn changed_queue<'a>(objects: &'a QueueManager, action: &Action) -> Option<&'a Queue> {
+    if let Action::AlterQueueManager { attributes } = action {
+        return objects
+            .queues
+            .get(&QueueName::new(attributes.get("DEADQ")?.as_str()?).ok()?);
+    }
+    if let Action::Alter { attributes, .. } = action {
+        attributes.get("USAGE").or(attributes.get("BOQNAME"))?;
+    }
+    let (Action::Define { kind, name, .. } | Action::Alter { kind, name, .. }) = action else {
+        return None;
+    };
+    objects
+        .queues
+        .get(&QueueName::new(name).ok().filter(|_| kind.is_queue())?)
+}
+
+fn settings(queue: &Queue) -> Option<&LocalQueue> {
+    match queue {
+        Queue::Local(local) => Some(local),
+        Queue::Model(model) => Some(&model.template),
+        Queue::Remote(_) | Queue::Alias(_) => None,
+    }
+}
+
+/// Adds the queue itself unless it is an ordinary one, and the queues that take its failed messages.
+fn add_purposes(objects: &QueueManager, queue: &Queue, found: &mut Purposes) {
+    if let Some(name) = settings(queue).and_then(|it| it.backout_requeue_name.as_ref())
+        && let Ok((target, _)) = objects.resolve_for_input(name)
+    {
+        for name in [name, &target.base.name] {
+            found.entry(name.clone()).or_insert("backout");
+        }
+    }
+    let Queue::Local(local) = queue else { return };
+    let (name, usage) = (&local.base.name, objects.usage_of(local));
+    let purpose = match usage {
+        Usage::Transmission => "transmission",
+        Usage::Backout => "backout",
+        Usage::DeadLetter => "dead-letter",
+        Usage::Expiry => "expiry",
+        Usage::Poison => "poison",
+        Usage::Normal => return add_policy_targets(objects, name.as_str(), found),
+    };
+    found.insert(name.clone(), purpose);
+}
+
+/// A policy creates these on demand, so the definitions may lack them.
+fn add_policy_targets(objects: &QueueManager, name: &str, found: &mut Purposes) {
+    let policy = objects.redelivery_for(name, Usage::Normal);
+    let Some(policy) = policy.filter(|_| !name.starts_with("SYSTEM.")) else {
+        return;
+    };
+    let expiry = (policy.expiry_action == ExpiryAction::ExpiryQueue).then_some(policy.expiry_queue);
+    for (target, purpose) in [
+        (policy.dead_letter_queue, "dead-letter"),
+        (expiry, "expiry"),
+    ] {
+        found.extend(target.and_then(|it| Some((QueueName::new(&it).ok()?, purpose))));
+    }
+}
+
+fn is_generic(profile: &AuthorityProfile) -> bool {
+    profile.object() == AuthorityObject::Queue && profile.as_str().contains(['*', '?'])
+}
+
+struct Review<'a> {
+    objects: &'a QueueManager,
+    all: OnceCell<Purposes>,
+}
+
+impl<'a> Review<'a> {
+    const fn new(objects: &'a QueueManager) -> Self {
+        Self {
+            objects,
+            all: OnceCell::new(),
+        }
+    }
+
+    fn all(&self) -> &Purposes {
+        self.all.get_or_init(|| {
+            let mut all = Purposes::new();
+            for queue in self.objects.queues.values() {
+                add_purposes(self.objects, queue, &mut all);
+            }
+            all
+        })
+    }
+
+    /// Whether it covers ordinary queues too. One that does not, such as `DLQ.**`, was written for these queues.
+    fn is_broad(&self, profile: &AuthorityProfile) -> bool {
+        let mut names = self.objects.queues.keys();
+        profile.as_str() == "**"
+            || names.any(|name| profile.covers(name.as_str()) && !self.all().contains_key(name))
+    }
+
+    fn warnings(&self, queues: &Purposes) -> Vec<String> {
+        if queues.is_empty() || !records_decide(self.objects) {
+            return Vec::new();
+        }
+        let generic = self
+            .objects
+            .authorities
+            .iter()
+            .filter(|(profile, _)| is_generic(profile));
+        let entities: BTreeSet<_> = generic.flat_map(|(_, records)| records.keys()).collect();
+        let (mut warnings, mut broad) = (Vec::new(), BTreeMap::new());
+        for (name, purpose) in queues {
+            for entity in &entities {
+                if let Some((profile, access)) = self.generic_access(entity, name)
+                    && *broad
+                        .entry(profile)
+                        .or_insert_with(|| self.is_broad(profile))
+                {
+                    let (profile, exact) = (quote(profile.as_str()), quote(name.as_str()));
+                    let entity = format!("{}({})", entity.type_word(), quote(entity.name()));
+                    warnings.push(format!(
+                        "PROFILE({profile}) gives {entity} {access} on the {purpose} queue {name}; close it with SET AUTHREC PROFILE({exact}) OBJTYPE(QUEUE) {entity} AUTHADD(NONE)"
+                    ));
+                }
+            }
+        }
+        warnings
+    }
+
+    /// The generic profile that decides for a user or group, and the access to messages that it gives.
+    fn generic_access(
+        &self,
+        entity: &Entity,
+        queue: &QueueName,
+    ) -> Option<(&'a AuthorityProfile, String)> {
+        let user = User {
+            name: entity.name().to_owned(),
+            groups: BTreeSet::from([entity.name().to_owned()]),
+            administrator: false,
+        };
+        let mut records = grants(self.objects, &user, AuthorityObject::Queue, queue.as_str());
+        records.retain(|it| it.entity == entity);
+        let is_given = |authority: &Authority| {
+            records
+                .iter()
+                .all(|it| is_generic(it.profile) && it.authorities.contains(authority))
+        };
+        let access: Vec<_> = ACCESS
+            .into_iter()
+            .filter(is_given)
+            .map(Authority::type_word)
+            .collect();
+        let record = records.first().filter(|_| !access.is_empty())?;
+        Some((record.profile, access.join(",")))
+    }
+}

@@ -1,0 +1,117 @@
+//! Warnings and suggestions.
+
+use ferrymq_types::QueueName;
+
+use super::Bench;
+use crate::exposure::exposures;
+use crate::{exposed_by, parse, similar_queue};
+
+fn grant(profile: &str, authorities: &str) -> String {
+    format!("SET AUTHREC PROFILE('{profile}') OBJTYPE(QUEUE) GROUP('Apps') AUTHADD({authorities})")
+}
+
+#[test]
+fn a_broad_profile_on_a_queue_of_others_messages_is_reported_until_its_remedy_runs() {
+    for profile in ["**", "A.**"] {
+        for (script, expected) in [
+            ("DEF QL(A.X) USAGE(XMITQ)", "transmission queue A.X"),
+            ("ALTER QL(A.OLD) USAGE(DLQ)", "dead-letter queue A.OLD"),
+            ("ALTER QMGR DEADQ(A.OLD)", "dead-letter queue A.OLD"),
+            ("DEF QM(M) BOQNAME(A.OLD)", "backout queue A.OLD"),
+            ("DEF QL(Q) BOQNAME(A.X);DEF QL(A.X)", "backout queue A.X"),
+            (
+                "DEF REDELIVERY('Q') DLQMODE(INDIVIDUAL) DLQPREFIX('A.');DEF QL(Q)",
+                "dead-letter queue A.Q",
+            ),
+        ] {
+            let mut bench = Bench::new();
+            let start = format!(
+                "{};{};DEF QL(A.OLD);DEF QL(A.PLAIN)",
+                grant(profile, "GET,INQ"),
+                grant("SYSTEM.**", "NONE")
+            );
+            let mut warnings = Vec::new();
+            for command in start.split(';').chain(script.split(';')) {
+                bench.must(command);
+                warnings.extend(exposed_by(
+                    bench.qm1(),
+                    &parse(command).unwrap().action().unwrap(),
+                ));
+            }
+            assert_eq!(warnings, exposures(bench.qm1()), "{script}");
+            assert_eq!(warnings.len(), 1, "{script}: {warnings:?}");
+            let (problem, remedy) = warnings[0].split_once("; close it with ").unwrap();
+            assert_eq!(
+                problem,
+                format!("PROFILE('{profile}') gives GROUP('Apps') GET on the {expected}")
+            );
+            bench.must(remedy);
+            assert_eq!(exposures(bench.qm1()), [""; 0]);
+        }
+    }
+}
+
+#[test]
+fn a_record_that_is_meant_for_the_queue_or_reaches_no_message_is_not_reported() {
+    for (profile, authorities) in [("DLQ.**", "GET"), ("DLQ.A", "GET"), ("**", "INQ,DSP")] {
+        let mut bench = Bench::new();
+        bench.must("DEF QL(DLQ.A) USAGE(DLQ)");
+        bench.must(&grant(profile, authorities));
+        assert_eq!(exposures(bench.qm1()), [""; 0], "{profile}");
+    }
+}
+
+#[test]
+fn the_warning_for_a_setting_that_closes_channels_begins_with_that() {
+    let of_channels = [
+        "SCYEXIT(X)",
+        "MSGEXIT(X)",
+        "SENDEXIT(X)",
+        "RCVEXIT(X)",
+        "SPLPROT(ASPOLICY)",
+    ];
+    for (command, settings) in [
+        (
+            "ALTER QMGR",
+            &["SSLFIPS(YES)", "SUITEB(128_BIT)", "SSLCRLNL(L)"][..],
+        ),
+        ("DEF CHL(C) CHLTYPE(RCVR)", &of_channels),
+    ] {
+        for setting in settings {
+            let lines = Bench::new().must(&format!("{command} {setting}")).lines;
+            let (keyword, _) = setting.split_once('(').unwrap();
+            assert!(
+                lines[1].starts_with(&format!(
+                    "FMQ8029W: {keyword} ends inbound connections, and "
+                )),
+                "{lines:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_similar_queue_differs_in_case_or_by_one_typing_error() {
+    let mut bench = Bench::new();
+    for name in ["INVOICES", "BILL", "Bills", "Q1", "order-events", "SECRET"] {
+        bench.must(&format!("DEF QL('{name}')"));
+    }
+    for (given, expected) in [
+        ("invoices", "INVOICES"),
+        ("INVOICE", "INVOICES"),
+        ("invocies", "INVOICES"),
+        ("INVOYCES", "INVOICES"),
+        ("BILLS", "Bills"),
+        ("order_events", "order-events"),
+        ("q1", "Q1"),
+        ("Q2", ""),
+        ("VOICES", ""),
+        ("BILL", ""),
+        ("secret", ""),
+    ] {
+        let found = similar_queue(bench.qm1(), &QueueName::new(given).unwrap(), |it| {
+            it.as_str() != "SECRET"
+        });
+        assert_eq!(found.map_or("", QueueName::as_str), expected, "{given}");
+    }
+}

@@ -1,0 +1,45 @@
+"""`config apply` in a uniform cluster, and from one installation to another."""
+
+from pathlib import Path
+
+from nodes import Cluster, Queue
+
+INIT_OPTIONS = ["--uniform", "--replicas=3"]
+
+
+def dry_run(cluster: Cluster, qmgr: str, file: Path) -> tuple[int, str]:
+    """Asks the first node, which may have to forward the check."""
+    options = [f"--url={cluster.url('QM1')}", f"--qmgr={qmgr}", "--dry-run"]
+    result = cluster.attempt("config", "apply", str(file), *options)
+    return result.returncode, result.stderr.decode()
+
+
+def test_a_dry_run_asks_every_member(cluster: Cluster, tmp_path: Path) -> None:
+    name, file = cluster.queue("QM1").name, tmp_path / "file"
+    file.write_text(f"ALTER QLOCAL({name}) USAGE(BACKOUT)")
+    assert dry_run(cluster, "QM2", file) == (0, "")
+    Queue(cluster, "QM3", f"{name}@QM3").put("waiting")
+    status, error = dry_run(cluster, "QM2", file)
+    assert status == 3
+    assert f"{name} on member QM3 not empty" in error
+
+
+def test_a_portable_export_fits_another_installation(
+    cluster: Cluster, single: Cluster, tmp_path: Path
+) -> None:
+    receiver = "CHANNEL(TO.HERE) CHLTYPE(CLUSRCVR)"
+    cluster.mqsc("QM1", "ALTER QMGR MAXUMSGS(77)", f"DEFINE {receiver} CONNAME('127.0.0.1(1)')")
+    single.start()
+    file = tmp_path / "file"
+    file.write_text(cluster.cli("QM1", "config", "export"))
+    status, error = dry_run(single, "QM1", file)
+    assert status == 3
+    assert 'there is no node "node2"' in error
+
+    file.write_text(cluster.cli("QM1", "config", "export", "--portable"))
+    assert cluster.cli("QM1", "config", "diff", str(file), "--prune") == ""
+    single.cli("QM1", "config", "apply", str(file), "--prune", "--yes")
+    assert single.cli("QM1", "config", "export", "--portable") == file.read_text()
+    applied = single.cli("QM1", "config", "export")
+    assert "MAXUMSGS(77)" in applied
+    assert "127.0.0.1(1)" not in applied
