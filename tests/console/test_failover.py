@@ -43,3 +43,11 @@ def test_a_retry_continues_after_a_failover_and_is_undone_as_one(replicated: Clu
         undone = finished(rest.post(f"/api/v1/jobs/{job['id']}:undo?qmgr=QM1"))
         assert (undone["state"], undone["moved"]) == ("done", 120)
         assert (on(queue.name), on(queue.dlq.name)) == ([], bodies)
+
+    # With a second node down, nothing serves, and the banner must not say otherwise.
+    others = [qmgr for qmgr in cluster.origins if qmgr not in (active, survivor)]
+    with Http(cluster.origins[survivor], cluster.ca) as console:
+        console.post("/console/sign-in", data={"user": "administrator", "password": PASSWORD})
+        cluster.node(others[0]).stop()
+        banner = "read-only. No queue manager is available"
+        wait_until(lambda: banner in console.get("/console/").text, True)

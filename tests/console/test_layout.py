@@ -163,3 +163,34 @@ def test_an_error_of_a_running_channel_has_a_time_and_is_not_red(
     senders = page.locator(".stats > div").filter(has_text="Senders")
     expect(senders.locator("dd")).not_to_contain_text(" of ")
     cluster.mqsc("QM1", "CLEAR QLOCAL(DEAD.LETTER.QUEUE)")
+
+
+def test_a_phone_shows_queues_in_its_upper_half_and_the_menu_on_request(page: Page) -> None:
+    page.set_viewport_size(PHONE)
+    page.goto("/console/queues?search=ORDERS")
+    # A busy machine may cause a banner about stale data.
+    top = page.locator("tbody tr").first.evaluate("""(row) => {
+      document.getElementById("outages").replaceChildren();
+      return row.getBoundingClientRect().top;
+    }""")
+    assert top < PHONE["height"] / 2
+    expect(button(page, "Sign out")).to_be_hidden()
+    button(page, "Menu").click()
+    expect(button(page, "Sign out")).to_be_visible()
+    check_page(page, "menu")
+    follow(page.get_by_role("navigation", name="Main"), "Channels")
+    expect(page.get_by_role("heading", level=1)).to_have_text("Channels")
+
+
+def test_the_overview_names_a_subscription_whose_queue_is_full(
+    page: Page, cluster: Cluster
+) -> None:
+    cluster.mqsc("QM3", "ALTER QMODEL(SYSTEM.DURABLE.MODEL.QUEUE) MAXDEPTH(2)")
+    cluster.cli("QM3", "pub", "news", "x", "--retain")
+    cluster.cli("QM3", "sub", "news", "--durable=archive", "--count=1")
+    cluster.cli("QM3", "pub", "news", "x", "--count=2")
+    page.goto("/console/?qmgr=QM3&more=yes")
+    follow(row(page, "The queue of subscription archive is 100 % full"), "Raise the limit")
+    page.get_by_label("(MAXDEPTH)").fill("100")
+    press(page, "Save")
+    shows(page, "queue changed")

@@ -120,3 +120,11 @@ def test_a_queue_and_its_dead_letters_are_one_with_the_instances_beneath(
     expect(orders).to_contain_text("2 of 3 members")
     follow(orders, "ORDERS")
     expect(row(page, "QM3")).to_contain_text("not available")
+
+
+def test_the_queue_form_names_the_cluster_and_warns_of_a_missing_backout_queue(page: Page) -> None:
+    page.goto("/console/queues/new?qmgr=QM1")
+    page.get_by_label("Name (case").fill("RETURNS")
+    page.get_by_label("(BOQNAME)").fill("RETURNS.BACKOUT")
+    press(page, "Create queue in cluster UNIFORM")
+    expect(page.locator("#notices .warn")).to_contain_text("RETURNS.BACKOUT does not exist")

@@ -249,6 +249,7 @@ document.addEventListener("DOMContentLoaded", () => {
   setUpShortcuts();
   setUpStableRows();
   if (byId("pause")) setUpLiveUpdates();
+  byId("menu").addEventListener("click", ({ target }) => (target.ariaExpanded = target.ariaExpanded !== "true"));
   byId("theme").addEventListener("click", toggleTheme);
   byId("show-help").addEventListener("click", () => byId("help").showModal());
 });

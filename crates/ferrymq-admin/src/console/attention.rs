@@ -8,7 +8,7 @@ use ferrymq_authority::Permission;
 use super::params::{queue_url, url};
 use super::ui::{self, Html, Table, Tone, cells, format};
 use super::{Visit, channels, coverage, dead_letters, jobs, queue, queues};
-use crate::monitor::{Hold, Sample, Snapshot, is_system};
+use crate::monitor::{Hold, Sample, Snapshot, is_managed, is_system};
 use crate::schema::admin::v1 as pb;
 
 /// Problems shown, unless the user asks for more.
@@ -24,7 +24,8 @@ enum Problem<'a> {
     Channel(&'a pb::ChannelSummary, u64, Option<&'a Hold>),
     /// A transmission queue without a channel, and its depth.
     Unsent(&'a Hold, u64),
-    Filling(&'a pb::QueueSummary),
+    /// With its subscription, if it is a managed queue.
+    Filling(&'a pb::QueueSummary, Option<&'a str>),
     /// With the depth of its queue.
     Alert(&'a pb::Alert, u64),
     /// The largest group of a queue, and the queue's total.
@@ -43,7 +44,7 @@ impl Problem<'_> {
             | Self::Unsent(_, messages)
             | Self::Alert(_, messages)
             | Self::DeadLetters(_, messages) => (2, messages),
-            Self::Filling(queue) => (2, queue.depth),
+            Self::Filling(queue, _) => (2, queue.depth),
             Self::Job(job) => (2, job.died),
         };
         (rank, tone, Reverse(messages))
@@ -54,7 +55,7 @@ impl Problem<'_> {
         match *self {
             Self::Channel(channel, ..) => Some(&channel.name),
             Self::Unsent(hold, _) => Some(&hold.queue),
-            Self::Filling(queue) => Some(&queue.name),
+            Self::Filling(queue, _) => (!is_managed(&queue.name)).then_some(&queue.name),
             Self::Alert(alert, _) => Some(&alert.queue),
             Self::DeadLetters(group, _) => Some(&group.origin_queue),
             Self::Node(_) | Self::Down | Self::Disk(..) | Self::Replica(_) | Self::Job(_) => None,
@@ -70,7 +71,7 @@ impl Problem<'_> {
             Self::Replica(replica) => format!("replica {qmgr} {}", replica.node),
             Self::Unsent(hold, _) => format!("unsent {qmgr} {}", hold.queue),
             Self::Channel(channel, ..) => format!("channel {qmgr} {}", channel.name),
-            Self::Filling(queue) => format!("filling {qmgr} {}", queue.name),
+            Self::Filling(queue, _) => format!("filling {qmgr} {}", queue.name),
             Self::Alert(alert, _) => format!("alert {qmgr} {} {}", alert.queue, alert.alert),
             Self::DeadLetters(group, _) => format!("dead {qmgr} {}", group.queue),
             Self::Job(job) => format!("job {qmgr} {}", job.id),
@@ -235,12 +236,17 @@ fn find(sample: &Sample) -> impl Iterator<Item = (Tone, Problem<'_>)> {
         )
     }));
     // Event queues that nobody reads fill up by design.
-    let queues = sample
-        .queues
-        .iter()
-        .filter(|(queue, _)| queue.depth > 0 && !(queue.kind == "local" && is_system(&queue.name)));
+    let queues = sample.queues.iter().filter(|(queue, _)| {
+        queue.depth > 0
+            && (queue.kind != "local" || !is_system(&queue.name) || is_managed(&queue.name))
+    });
     let queues = queues
-        .map(|(queue, _)| (queues::fill_tone(queue), Problem::Filling(queue)))
+        .map(|(queue, _)| {
+            (
+                queues::fill_tone(queue),
+                Problem::Filling(queue, sample.subscription_of(&queue.name)),
+            )
+        })
         .filter(|(tone, _)| *tone <= Tone::Warn);
     // Every queue with dead letters is listed anyway.
     let alerts = sample
@@ -333,10 +339,10 @@ fn describe(visit: &Visit, row: &Row<'_>) -> Description {
                 ui::button(&channels::address(qmgr, &channel.name), "Diagnose")
             },
         },
-        Problem::Filling(queue) => Description {
+        Problem::Filling(queue, subscription) => Description {
             title: format!(
                 "{} is {} % full",
-                queue.name,
+                subscription.map_or_else(|| queue.name.clone(), |name| format!("The queue of subscription {name}")),
                 queue.depth * 100 / queue.max_depth.max(1)
             ),
             detail: format!(

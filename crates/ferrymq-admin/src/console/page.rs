@@ -9,6 +9,7 @@ use ferrymq_authority::Permission;
 use super::ui::{self, Html, Tone};
 use super::visit::Visit;
 use crate::error::Error;
+use crate::monitor::Snapshot;
 
 /// Each section's first path segment, label, shortcut key and icon.
 const SECTIONS: [(&str, &str, char, &str); 11] = [
@@ -181,7 +182,7 @@ impl Page {
             url: visit.params.url(&visit.page),
             sign_out: visit.form("sign-out", "").button("Sign out", "").into(),
             notice: notice
-                .map(|text| ui::notice(Tone::Good, ui::tag("p", "sentence", text)))
+                .map(|text| ui::notice(tone_of(&text), ui::tag("p", "sentence", text)))
                 .into(),
             outages: outages(visit).only_if(visit.may(Permission::Display)),
         };
@@ -199,6 +200,18 @@ impl IntoResponse for Page {
     }
 }
 
+/// The report of a command that succeeded can include warnings, whose ids end with W.
+fn tone_of(report: &str) -> Tone {
+    let mut ids = report
+        .lines()
+        .filter_map(|line| Some(line.split_once(": ")?.0));
+    if ids.any(|id| id.starts_with("FMQ") && id.ends_with('W')) {
+        Tone::Warn
+    } else {
+        Tone::Good
+    }
+}
+
 fn section_of(visit: &Visit) -> &str {
     // The messages of a dead-letter group.
     if visit.page.starts_with("queues/") && visit.params.has("cause") {
@@ -207,8 +220,18 @@ fn section_of(visit: &Visit) -> &str {
     visit.page.split('/').next().unwrap_or_default()
 }
 
+fn service(snapshot: &Snapshot) -> String {
+    let serving: Vec<_> = snapshot.available().map(|(qmgr, _)| qmgr).collect();
+    if serving.is_empty() {
+        "No queue manager is available from this node.".to_owned()
+    } else {
+        format!("Messaging continues on {}.", serving.join(", "))
+    }
+}
+
 fn outages(visit: &Visit) -> Html {
     let monitor = &visit.app.monitor;
+    let snapshot = monitor.snapshot();
     let no_quorum = monitor
         .members()
         .filter(|cluster| !cluster.quorum)
@@ -222,12 +245,11 @@ fn outages(visit: &Visit) -> Html {
                 .collect();
             ui::notice(
                 Tone::Bad,
-                Html::from(
-                    "The cluster has no quorum, so definitions are read-only. Messaging continues.",
-                ) + missing,
+                Html::from("The cluster has no quorum, so definitions are read-only. ")
+                    + service(&snapshot)
+                    + missing,
             )
         });
-    let snapshot = monitor.snapshot();
     let down = snapshot.unavailable().map(|(qmgr, error)| {
         ui::notice(
             Tone::Warn,

@@ -11,10 +11,7 @@ use super::ui::{self, Field, Html, Table, Tone, cells, format};
 use super::uniform::{self, Total};
 use super::{Page, Visit};
 use crate::error::Result;
-use crate::monitor::is_system;
-
-/// The default of QDEPTHHI.
-const HIGH_PERCENT: u64 = 80;
+use crate::monitor::{HIGH_PERCENT, is_system};
 
 const KINDS: [(&str, &str); 10] = [
     ("", "All types"),

@@ -99,7 +99,7 @@ pub(super) async fn edit_user(visit: Visit) -> Result<Page> {
             .field(password("New password").example("Unchanged"))
             .field(Field::checkbox("disabled", "Disabled", user.disabled));
         let edit = edit.primary("Save user", "update").beside(ui::note(
-            "Saving ends this user's sessions and connections.",
+            "Saving ends this user's sessions and connections. Disabling refuses the password and tokens, but not a certificate with this name.",
         ));
         (
             format!("User {name}"),

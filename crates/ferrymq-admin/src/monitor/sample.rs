@@ -1,14 +1,19 @@
 //! The status of one queue manager at one moment.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::time::Instant;
 
 use super::holds::{self, Hold};
 use crate::client::{Client, call};
 use crate::error::Result;
 use crate::listing::REMOVED_QUEUE;
+use crate::mqsc::Object;
 use crate::runtime::now_ms;
 use crate::schema::admin::v1 as pb;
+
+/// The default of QDEPTHHI.
+pub(crate) const HIGH_PERCENT: u64 = 80;
 
 /// Messages per second since the previous sample.
 #[derive(Debug, Clone, Copy, Default)]
@@ -26,6 +31,8 @@ pub(crate) struct Sample {
     pub(crate) channels: Vec<pb::ChannelSummary>,
     channel_errors: Vec<pb::ChannelError>,
     pub(crate) holds: Vec<Hold>,
+    /// The names of subscriptions by their queues. Empty unless a managed queue is nearly full.
+    subscriptions: BTreeMap<String, String>,
     /// Largest first, without discarded messages.
     pub(crate) groups: Vec<pb::DeadGroup>,
     pub(crate) alerts: Vec<pb::Alert>,
@@ -55,6 +62,7 @@ impl Sample {
             channel_errors = errors.unwrap_or_default().errors;
         }
         let holds = holds::find(client, qmgr, &status).await?;
+        let subscriptions = subscriptions(client, qmgr, &status.queues).await;
         groups.retain(|group| group.queue != REMOVED_QUEUE);
         // One message's cause would misname the others of its group.
         for group in groups.iter_mut().filter(|group| group.count > 1) {
@@ -68,6 +76,7 @@ impl Sample {
             channels: status.channels,
             channel_errors,
             holds,
+            subscriptions,
             dead_letters: groups.iter().map(|group| group.count).sum(),
             groups,
             alerts,
@@ -132,9 +141,39 @@ impl Sample {
         self.holds.iter().find(|hold| hold.channel == channel.name)
     }
 
+    /// The subscription of a managed queue that is nearly full.
+    pub(crate) fn subscription_of(&self, queue: &str) -> Option<&str> {
+        self.subscriptions.get(queue).map(String::as_str)
+    }
+
     pub(crate) fn depth_of(&self, queue: &str) -> u64 {
         self.queue(queue).map_or(0, |queue| queue.depth)
     }
+}
+
+async fn subscriptions(
+    client: &Client,
+    qmgr: &str,
+    queues: &[pb::QueueSummary],
+) -> BTreeMap<String, String> {
+    let is_filling = |it: &pb::QueueSummary| {
+        is_managed(&it.name) && it.depth * 100 >= it.max_depth.max(1) * HIGH_PERCENT
+    };
+    if !queues.iter().any(is_filling) {
+        return BTreeMap::new();
+    }
+    let command = "DISPLAY SUB(*) WHERE(DESTCLAS EQ MANAGED) DEST".to_owned();
+    // Without an answer, the queue is shown under its own name.
+    let found = Object::all(client.mqsc(qmgr, command, None).await.unwrap_or_default());
+    found
+        .iter()
+        .map(|it| (it.get("DEST").to_owned(), it.get("SUB").to_owned()))
+        .collect()
+}
+
+/// Whether the queue belongs to a subscription.
+pub(crate) fn is_managed(name: &str) -> bool {
+    name.starts_with("SYSTEM.MANAGED.")
 }
 
 pub(crate) fn is_system(name: &str) -> bool {

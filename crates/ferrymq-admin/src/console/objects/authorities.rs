@@ -177,6 +177,10 @@ impl<'a> Record<'a> {
     /// The form for a new record, with the errors of its profile and its entity.
     async fn new_page(&self, [of_profile, of_entity]: [&str; 2]) -> Result<Page> {
         let visit = self.visit;
+        let create =
+            Membership::read(visit)
+                .await?
+                .create_label("authority record", visit.qmgr(), true);
         let types = AuthorityObject::ALL.map(|object| Tab {
             label: object.type_word(),
             href: url(
@@ -189,7 +193,6 @@ impl<'a> Record<'a> {
         let profile = Html::from(profile.required().error(of_profile));
         let entities = [("GROUP", "Group"), ("PRINCIPAL", "User")];
         let entity = visit.field("entity", "Group or user name").required();
-        let create = format!("Create authority record on {}", visit.qmgr());
         let form = (self.form().navigating())
             .field(profile.only_if(self.object != AuthorityObject::QueueManager))
             .field(visit.field("entity-type", "Applies to").select(&entities))

@@ -289,7 +289,7 @@ impl<'a> Editor<'a> {
         };
         let name = Field::new(family.name_parameter(), label, name).required();
         let form = self.subject.form().field(name.error(&self.name_error));
-        let create = format!("Create {} on {}", family.label(), visit.qmgr());
+        let create = self.subject.create_label(&self.inputs);
         let form = self.inputs.render(form).primary(&create, "define");
         ui::row(types) + ui::card("Settings", self.advice() + form)
     }

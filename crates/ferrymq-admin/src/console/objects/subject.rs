@@ -20,6 +20,14 @@ impl Membership {
         Ok(Self(visit.client().cluster_of(visit.qmgr()).await?))
     }
 
+    /// The label of the button that creates an object.
+    pub(super) fn create_label(&self, what: &str, qmgr: &str, is_shared: bool) -> String {
+        match &self.0 {
+            Some(cluster) if is_shared => format!("Create {what} in cluster {}", cluster.name),
+            Some(_) | None => format!("Create {what} on {qmgr}"),
+        }
+    }
+
     /// Says which members a change applies to.
     pub(super) fn notice(&self, qmgr: &str, is_shared: bool) -> Html {
         let Some(cluster) = &self.0 else {
@@ -106,6 +114,14 @@ impl<'a> Subject<'a> {
         self.values.get("SUBTYPE") == "API"
     }
 
+    pub(super) fn create_label(&self, inputs: &Inputs) -> String {
+        self.membership.create_label(
+            self.kind.family.label(),
+            self.visit.qmgr(),
+            self.is_shared(inputs),
+        )
+    }
+
     /// The queue managers that have the object.
     pub(super) fn holders(&self) -> Vec<&str> {
         match &self.membership.0 {
@@ -116,8 +132,8 @@ impl<'a> Subject<'a> {
         }
     }
 
-    /// In a uniform cluster, says which members get the submitted values.
-    pub(super) fn scope(&self, inputs: &Inputs) -> Html {
+    /// Whether all members of a uniform cluster would get the submitted values.
+    fn is_shared(&self, inputs: &Inputs) -> bool {
         let mut values = self.values.clone();
         for keyword in ["UNIFORM", "CONNAME"] {
             if let Some(value) = inputs.changed(keyword) {
@@ -125,7 +141,12 @@ impl<'a> Subject<'a> {
             }
         }
         let was_shared = self.current.is_some() && self.kind.is_shared(&self.values);
-        let is_shared = was_shared || self.kind.is_shared(&values);
+        was_shared || self.kind.is_shared(&values)
+    }
+
+    /// In a uniform cluster, says which members get the submitted values.
+    pub(super) fn scope(&self, inputs: &Inputs) -> Html {
+        let is_shared = self.is_shared(inputs);
         let exception = match self.kind.word {
             "CLNTCONN" => {
                 "A client-connection channel with a connection name stays on this member."
