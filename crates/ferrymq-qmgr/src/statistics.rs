@@ -43,8 +43,28 @@ pub(crate) async fn run(channels: Arc<ChannelInitiator>, shutdown: CancellationT
         for message in messages(&objects, &before, &totals, [began, ends]) {
             handle.report(message);
         }
-        (began, before) = (ends, totals);
+        (began, before) = (ends, next_baseline(&before, totals));
     }
+}
+
+/// Bytes count when they are sent, and their messages when they are confirmed. Those of an interval without a record go into the next one.
+fn next_baseline(before: &Totals, mut now: Totals) -> Totals {
+    let none = Counters::default();
+    for (name, Total { counters, .. }) in &mut now.0 {
+        let earlier = before.0.get(name).map_or(&none, |it| &it.counters);
+        let activity = |it: &Counters| (it.messages, it.batches, retried(it));
+        if activity(counters) == activity(earlier) {
+            counters.bytes_sent = earlier.bytes_sent;
+            counters.bytes_received = earlier.bytes_received;
+        }
+    }
+    now
+}
+
+fn retried(counters: &Counters) -> u64 {
+    let of = counters.undelivered.iter();
+    let of = of.filter(|((action, _), _)| *action == UndeliveredAction::Retried);
+    of.map(|(_, count)| *count).sum()
 }
 
 /// What happened between two readings.
@@ -97,11 +117,6 @@ fn record(
         let now = of(&total.counters);
         now.checked_sub(earlier.map_or(0, of)).unwrap_or(now)
     };
-    let retried = |c: &Counters| -> u64 {
-        let of = c.undelivered.iter();
-        let of = of.filter(|((action, _), _)| *action == UndeliveredAction::Retried);
-        of.map(|(_, count)| *count).sum()
-    };
     let (messages, batches) = (since(|c| c.messages), since(|c| c.batches));
     let retries = since(retried);
     if [messages, batches, retries] == [0; 3] {
@@ -139,5 +154,22 @@ fn channel_type(objects: &QueueManager, name: &ChannelName) -> u64 {
         Some(ObjectKind::RequesterChannel) => 4,
         Some(ObjectKind::ClusterReceiverChannel) => 8,
         _ => 0,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn regression_bytes_wait_for_the_interval_in_which_their_message_is_confirmed() {
+        let name = ChannelName::new("C").unwrap();
+        let (mut total, mut before) = (Total::default(), Totals::default());
+        let reported = [(5, 0), (5, 0), (5, 1), (12, 1), (12, 2)].map(|counts| {
+            (total.counters.bytes_sent, total.counters.messages) = counts;
+            before = next_baseline(&before, Totals([(name.clone(), total.clone())].into()));
+            before.0[&name].counters.bytes_sent
+        });
+        assert_eq!(reported, [0, 0, 5, 5, 12]);
     }
 }
