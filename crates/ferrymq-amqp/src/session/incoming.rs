@@ -141,7 +141,7 @@ impl Session {
         for link in self.links.values_mut() {
             let (handle, sends) = (
                 link.handle(),
-                !link.is_detaching() && !link.is_coordinator(),
+                !link.is_detaching() && link.carries_messages(shared),
             );
             if let Some(producer) = link.producer().filter(|_| sends) {
                 if producer.drain() {

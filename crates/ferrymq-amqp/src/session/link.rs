@@ -26,6 +26,7 @@ pub(super) struct Link {
     handle: u32,
     side: Side,
     is_coordinator: bool,
+    creates_target: bool,
     /// The peer's `attach`, until it is answered.
     request: Option<Box<Attach>>,
     /// Its size while it waits for the owner.
@@ -48,6 +49,7 @@ impl Link {
             side,
             is_coordinator: attach.role == Role::Sender
                 && matches!(target, Some(TargetArchetype::Coordinator(_))),
+            creates_target: matches!(target, Some(TargetArchetype::Target(it)) if it.dynamic),
             request: Some(Box::new(attach)),
             unanswered_bytes: 0,
             peer_detach: None,
@@ -57,6 +59,11 @@ impl Link {
 
     pub(super) const fn handle(&self) -> u32 {
         self.handle
+    }
+
+    /// Whether the peer may send messages on it. Qpid JMS sends none on the link that creates a temporary destination, and ignores a drain of it.
+    pub(super) const fn carries_messages(&self, shared: &Shared) -> bool {
+        !(self.is_coordinator || (self.creates_target && shared.is_qpid_jms))
     }
 
     /// A coordinator link is a producer of declares and discharges. The owner does not know of it.
