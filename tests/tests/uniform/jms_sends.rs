@@ -146,6 +146,15 @@ pub(super) async fn a_repeated_send_is_stored_once_or_refused(
     opener.signal(Signal::SIGCONT);
     let refusal = opener.result().await.expect_err("QM1 and QM2 fenced it");
     assert!(refusal.contains("may have stored"), "{refusal}");
+    // Without a virtual host the client sends its host's name. Release 0.2.0 exported such a URL for a group.
+    let mut alone = Sender::idle(jms, nodes, &nodes.amqp_address(1).to_string(), "localhost").await;
+    nodes.kill(2);
+    let refusal = alone
+        .send()
+        .await
+        .expect_err("the others could store it again");
+    assert!(refusal.contains("only a majority"), "{refusal}");
+    nodes.bring_up(2).await;
     nodes.bring_up(3).await;
     assert_eq!((elsewhere(nodes).await, nodes.depth(3, "Q").await), (1, 5));
 

@@ -322,12 +322,7 @@ impl Visit {
     }
 
     pub(super) fn repeats(&self, idle: Duration) -> Repeats {
-        Repeats::new(
-            self.groups.clone(),
-            self.origin.clone(),
-            self.is_of_group(),
-            idle,
-        )
+        Repeats::new(self.groups.clone(), self.origin.clone(), idle)
     }
 
     /// A client id may come again from another process, which only a group's URL is sure to lead to the member.

@@ -51,8 +51,6 @@ pub(super) enum Origin {
 pub(super) struct Repeats {
     groups: Arc<Groups>,
     origin: Origin,
-    /// Its URL names the cluster. Any other may list one node only, which must then serve it alone.
-    is_of_group: bool,
     /// The time from its last restored link to these sends.
     idle: Duration,
 }
@@ -82,16 +80,10 @@ pub(super) fn is_refusal(error: &CallError) -> bool {
 }
 
 impl Repeats {
-    pub(super) const fn new(
-        groups: Arc<Groups>,
-        origin: Origin,
-        is_of_group: bool,
-        idle: Duration,
-    ) -> Self {
+    pub(super) const fn new(groups: Arc<Groups>, origin: Origin, idle: Duration) -> Self {
         Self {
             groups,
             origin,
-            is_of_group,
             idle,
         }
     }
@@ -217,11 +209,7 @@ impl Repeats {
 
     fn quorum(&self, message: &MessageDescriptor, now: Timestamp) -> Quorum {
         match (is_opening(message), message.properties.get("jms.Tms")) {
-            (true, _) if self.is_of_group => Quorum::Majority,
-            (true, Some(PropertyValue::Int64(created))) if is_old(*created, now, self.idle) => {
-                Quorum::Majority
-            }
-            (true, _) => Quorum::Running,
+            (true, _) => Quorum::Majority,
             (false, Some(PropertyValue::Int64(created))) if is_new(*created, now, self.idle) => {
                 Quorum::Running
             }
@@ -234,12 +222,6 @@ impl Repeats {
 fn is_new(created: i64, now: Timestamp, idle: Duration) -> bool {
     let created = Timestamp::from_millis(u64::try_from(created).unwrap_or(0));
     idle >= REPEAT_WINDOW && now.since(created) <= idle && created.since(now) <= CLOCK_SKEW
-}
-
-/// Whether a message seems to be older than its connection's links, as a repeat is.
-fn is_old(created: i64, now: Timestamp, idle: Duration) -> bool {
-    let created = u64::try_from(created).ok().filter(|it| *it > 0);
-    created.is_some_and(|it| now.since(Timestamp::from_millis(it)) > idle + CLOCK_SKEW)
 }
 
 /// Whether a message could be the first of a new connection.
@@ -284,16 +266,6 @@ mod tests {
         assert_eq!(
             [0, 94, 95, 101, 102].map(|it| new(it, 5)),
             [false, false, true, true, false]
-        );
-    }
-
-    #[test]
-    fn a_send_from_before_its_links_is_taken_for_a_repeat() {
-        let now = Timestamp::from_millis(100_000);
-        let old = |created: i64| is_old(created * 1000, now, Duration::from_secs(5));
-        assert_eq!(
-            [0, 93, 94, 100, 200].map(old),
-            [false, true, false, false, false]
         );
     }
 
