@@ -17,18 +17,14 @@ use ferrymq_types::{
     Home, HomeChange, HomeKey, HomeState, QueueManagerName, QueueName, ReasonCode,
 };
 use futures::future::{BoxFuture, join_all};
-use tokio::sync::OwnedRwLockWriteGuard;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::info;
 
 use crate::engine_thread::handle::unexpected;
 use crate::homes::Homes;
 use crate::homes::uses::{PAGE, local_uses};
-use crate::movable::Mobility;
 use crate::sessions::Entry;
-use crate::sessions::evacuation::Scope;
 use crate::subscriptions;
-use crate::text::shorten;
 use calls::{Flush, Prepare};
 
 /// How often a failed step is repeated, and queues without a home are checked for messages.
@@ -147,15 +143,6 @@ async fn claim_backlogs(homes: &Homes) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Sends away the AMQP clients whose names are about to move. Keep the result until the names are paused.
-pub(crate) async fn evacuate(homes: &Homes) -> Result<OwnedRwLockWriteGuard<()>, String> {
-    // The move would fail, and they would come back.
-    if let Some(member) = homes.others().into_iter().find(|it| !homes.is_up(it)) {
-        return Err(format!("{member} does not answer"));
-    }
-    homes.handle().sessions().evacuate(Scope::Tied).await
-}
-
 /// Begins to move every name of this member to `heir`. [`run`] completes it.
 pub(crate) async fn begin(homes: &Homes, heir: &QueueManagerName) -> Result<(), Failure> {
     claim_backlogs(homes).await?;
@@ -184,12 +171,39 @@ async fn end_pause(homes: &Homes) -> Result<(), Failure> {
         Ok(()) => flush_members(homes, index).await,
         refused => refused,
     };
+    let flushed = flushed.and(Box::pin(check_evacuated(homes, &paused)).await);
     let changes = Vec::from_iter(paused.iter().map(|row| {
         let heir = row.1.successor().filter(|_| flushed.is_ok()).cloned();
         with_state(row, heir.map_or(HomeState::Active, HomeState::Moving))
     }));
     homes.change_in_batches(changes).await?;
     flushed
+}
+
+/// Fails if an AMQP client has begun to use a name since the evacuation, and dismisses it. Puts must not wait for its acknowledgements.
+async fn check_evacuated(homes: &Homes, paused: &[Row]) -> Result<(), Failure> {
+    let (sessions, engine) = (homes.handle().sessions(), homes.handle().connect());
+    let (clients, mut result) = (sessions.by_client_id(), Ok(()));
+    for (key, _) in paused {
+        let users = match key {
+            HomeKey::ClientId(id) => Vec::from_iter(clients.get(id).copied()),
+            HomeKey::Subscription(name) => {
+                let found = subscriptions::find(&engine, name).await?;
+                Vec::from_iter(found.iter().flat_map(|it| &it.users).map(|user| user.0))
+            }
+            _ => continue,
+        };
+        for user in users {
+            if sessions.with_id(user).is_some_and(|it| it.winds_down()) {
+                sessions.dismiss(user);
+                result = Err(Failure::home_unavailable(
+                    key,
+                    &format!("an AMQP client still uses {key}"),
+                ));
+            }
+        }
+    }
+    result
 }
 
 /// 2218 if the channel to `heir` would dead-letter a long message.
@@ -280,14 +294,6 @@ fn send<'a>(
             }
             HomeKey::Subscription(name) => {
                 Box::pin(subscriptions::hand_over(replication, handle, name, heir)).await?;
-            }
-            // A client that has arrived since the evacuation. Its session is named by the beginning of its id.
-            HomeKey::ClientId(id) if handle.homes().is_held(key) => {
-                let id = shorten(id, usize::MAX);
-                disconnect(homes, |it| {
-                    matches!(it.mobility(), Mobility::Unaware)
-                        && id.starts_with(&it.status().application)
-                });
             }
             _ => {}
         }

@@ -52,6 +52,8 @@ pub(crate) struct Entry {
     /// Set if the listener can end the session in good order.
     dismissal: OnceLock<CancellationToken>,
     notice: Notice,
+    /// The JMS client id whose home it holds.
+    client_id: OnceLock<String>,
     /// Since when all the messages of a client that is to move have arrived.
     drained: OnceLock<Instant>,
     ended: CancellationToken,
@@ -114,6 +116,7 @@ impl Sessions {
             stop: CancellationToken::new(),
             dismissal: OnceLock::new(),
             notice: Notice::default(),
+            client_id: OnceLock::new(),
             drained: OnceLock::new(),
             ended: CancellationToken::new(),
         });
@@ -143,6 +146,12 @@ impl Sessions {
 
     pub(crate) fn entries(&self) -> Vec<Arc<Entry>> {
         self.snapshot().values().cloned().collect()
+    }
+
+    /// The ids of the sessions that hold the home of a JMS client id.
+    pub(crate) fn by_client_id(&self) -> BTreeMap<String, u64> {
+        let named = |it: &Arc<Entry>| Some((it.client_id.get()?.clone(), it.status.id));
+        self.snapshot().values().filter_map(named).collect()
     }
 
     /// The movable session whose client has this secret.
@@ -192,7 +201,7 @@ impl Sessions {
         }
     }
 
-    /// Makes a client reconnect. An AMQP client first gets all its answers, or it would repeat its sends on another member.
+    /// Makes a client reconnect. An AMQP client first acknowledges its messages and gets all its answers, so that neither is repeated.
     pub(crate) fn dismiss(&self, id: u64) {
         let Some(entry) = self.with_id(id) else {
             return;
@@ -236,6 +245,11 @@ impl Entry {
         }
     }
 
+    /// Whether a dismissal waits for its client, as it does over AMQP.
+    pub(crate) fn winds_down(&self) -> bool {
+        self.dismissal.get().is_some()
+    }
+
     pub(crate) fn status(&self) -> &ConnectionStatus {
         &self.status
     }
@@ -271,6 +285,10 @@ impl Listed {
 
     pub(crate) fn notice(&self) -> &Notice {
         &self.entry.notice
+    }
+
+    pub(crate) fn note_client_id(&self, id: &str) {
+        self.entry.client_id.get_or_init(|| id.to_owned());
     }
 
     pub(crate) fn note_drained(&self) {

@@ -130,7 +130,7 @@ mod tests {
         services/placement/create::wait_until services/placement/hand_over::hand_over
         services/placement/leftovers::final_depth services/placement/moves::wait_settled
         services/placement/survey::layout services/placement::pause services/replication::until_serving
-        sessions/evacuation::wait
+        services/placement/temporary::check_backlogs sessions/evacuation::wait
         sessions::dismiss store_format::follow_command_version subscriptions/joining::run subscriptions/merge::wait_for_turn
         subscriptions/promises::withdraw_from subscriptions/transfer::disconnect_users";
 

@@ -34,8 +34,9 @@ pub(super) struct ClientId {
 }
 
 impl ClientId {
-    pub(super) const fn has_home(&self) -> bool {
-        self.home.is_some()
+    /// The id, if this member is its home.
+    pub(super) fn with_home(&self) -> Option<&str> {
+        self.home.is_some().then_some(self.key.1.as_str())
     }
 }
 

@@ -70,6 +70,9 @@ impl Driver {
         (sink, answers): (CallSink, AnswerSource),
         client_id: ClientId,
     ) -> Self {
+        if let Some(id) = client_id.with_home() {
+            answers.note_client_id(id);
+        }
         Self {
             draining: bridge
                 .visit()
@@ -134,10 +137,11 @@ impl Driver {
     /// Withholds deliveries while an evacuation waits for this connection.
     fn poll_notice(&mut self, cx: &Context<'_>) {
         self.answers.notice().read(cx.waker(), |scope| {
-            let must_leave = scope.is_some_and(|it| {
-                it == Scope::All || self.client_id.has_home() || self.answers.caller().is_tied()
+            let caller = self.answers.caller();
+            let scope = scope.filter(|it| {
+                *it != Scope::Tied || self.client_id.with_home().is_some() || caller.is_tied()
             });
-            self.bridge.wind_down(must_leave).filter(|_| must_leave)
+            scope.and(self.bridge.wind_down(caller, scope))
         });
     }
 

@@ -9,6 +9,7 @@ mod leftovers;
 mod links;
 mod moves;
 mod survey;
+mod temporary;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -3,7 +3,7 @@
 //! Such a client cannot ask for the outcome of a call, and acknowledges a message only after its application has had it. So its deliveries
 //! stop, it acknowledges what it has, and then it is dismissed. All that comes before a move pauses puts, because a listener may need a put.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::Waker;
 use std::time::Duration;
@@ -25,6 +25,8 @@ pub(crate) enum Scope {
     /// Those with a client id, a subscription or an ordered queue on this member.
     Tied,
     All,
+    /// Those whose ids the evacuation lists.
+    Listed,
 }
 
 /// What an evacuation and the listener of one session tell each other.
@@ -71,10 +73,13 @@ impl Notice {
 }
 
 /// Deliveries resume when it is dropped.
-struct Evacuation<'a> {
+#[derive(Debug)]
+pub(crate) struct Evacuation<'a> {
     sessions: &'a Sessions,
     scope: Scope,
+    listed: BTreeSet<u64>,
     patience: Duration,
+    _turn: tokio::sync::MutexGuard<'a, ()>,
 }
 
 impl Sessions {
@@ -83,42 +88,76 @@ impl Sessions {
         self.entrance.clone().read_owned().await
     }
 
-    /// Returns when the AMQP clients in `scope` have left. New ones wait until the result is dropped.
+    /// Returns when the AMQP clients in `scope` have acknowledged their messages. Until the slowest has, all stay connected and can send.
     ///
     /// # Errors
     /// A client makes no progress. The text names it.
-    pub(crate) async fn evacuate(&self, scope: Scope) -> Result<OwnedRwLockWriteGuard<()>, String> {
-        let _turn = self.evacuating.lock().await;
-        let evacuation = Evacuation {
-            sessions: self,
-            scope,
-            patience: ACKNOWLEDGEMENT_WAIT,
-        };
-        // Until the slowest is ready, all stay connected and can send.
+    pub(crate) async fn wind_down(&self, scope: Scope) -> Result<Evacuation<'_>, String> {
+        let evacuation = Evacuation::new(self, scope, BTreeSet::new()).await;
         evacuation.wait(|_| false).await?;
-        let entrance = self.entrance.clone().write_owned().await;
-        let dismiss = |entry: &Entry| {
-            self.dismiss(entry.status.id);
-            true
-        };
-        evacuation.wait(dismiss).await?;
-        Ok(entrance)
+        Ok(evacuation)
+    }
+
+    /// [`Self::wind_down`] and [`Evacuation::dismiss`] for the sessions with these ids.
+    pub(crate) async fn evacuate(
+        &self,
+        ids: BTreeSet<u64>,
+    ) -> Result<OwnedRwLockWriteGuard<()>, String> {
+        let evacuation = Evacuation::new(self, Scope::Listed, ids).await;
+        evacuation.wait(|_| false).await?;
+        evacuation.dismiss().await
     }
 }
 
-impl Evacuation<'_> {
+impl<'a> Evacuation<'a> {
+    async fn new(sessions: &'a Sessions, scope: Scope, listed: BTreeSet<u64>) -> Self {
+        Self {
+            _turn: sessions.evacuating.lock().await,
+            sessions,
+            scope,
+            listed,
+            patience: ACKNOWLEDGEMENT_WAIT,
+        }
+    }
+
+    pub(crate) fn has_clients(&self) -> bool {
+        let entries = self.sessions.entries();
+        entries.iter().any(|it| self.ask(it) != Answer::Stays)
+    }
+
+    /// Returns when the clients have left. New ones wait until the result is dropped.
+    pub(crate) async fn dismiss(self) -> Result<OwnedRwLockWriteGuard<()>, String> {
+        let entrance = self.sessions.entrance.clone().write_owned().await;
+        // All leave at once, so that none gets a message that another has returned to a shared non-durable subscription.
+        self.wait(|_| false).await?;
+        let dismiss = |entry: &Entry| {
+            self.sessions.dismiss(entry.status.id);
+            true
+        };
+        self.wait(dismiss).await?;
+        Ok(entrance)
+    }
+
+    fn ask(&self, entry: &Entry) -> Answer {
+        let is_meant = self.scope != Scope::Listed || self.listed.contains(&entry.status.id);
+        if is_meant && entry.winds_down() {
+            entry.notice.post(Some(self.scope))
+        } else {
+            Answer::Stays
+        }
+    }
+
     /// Waits until all is acknowledged. `on_ready` gets each client that is so far, and returns whether to wait for its end.
     async fn wait(&self, on_ready: impl Fn(&Entry) -> bool) -> Result<(), String> {
         let mut last_changes = BTreeMap::new();
         loop {
             let before = std::mem::take(&mut last_changes);
             for entry in self.sessions.entries() {
-                let answer = (entry.dismissal.get()).map(|_| entry.notice.post(Some(self.scope)));
-                let messages = match answer {
-                    None | Some(Answer::Stays) => continue,
-                    Some(Answer::Unacknowledged(0)) if !on_ready(&entry) => continue,
-                    Some(Answer::Unacknowledged(messages)) => messages,
-                    Some(Answer::Pending) => 0,
+                let messages = match self.ask(&entry) {
+                    Answer::Stays => continue,
+                    Answer::Unacknowledged(0) if !on_ready(&entry) => continue,
+                    Answer::Unacknowledged(messages) => messages,
+                    Answer::Pending => 0,
                 };
                 let since = match before.get(&entry.status.id) {
                     Some(&(earlier, since)) if earlier == messages => since,
@@ -193,7 +232,8 @@ mod tests {
     async fn clients_leave_after_the_last_acknowledgement_and_cannot_return_before_the_move() {
         let (sessions, tied) = (Arc::default(), Some(Scope::Tied));
         let [slow, quick, other] = [1, 2, 3].map(|id| client(&sessions, id));
-        let mut evacuation = Box::pin(sessions.evacuate(Scope::Tied));
+        let mut evacuation =
+            Box::pin(async { sessions.wind_down(Scope::Tied).await?.dismiss().await });
         for left in (0..5).rev() {
             assert!(timeout(POLL * 3, &mut evacuation).await.is_err());
             assert!(!quick.dismissal().is_cancelled());
@@ -213,14 +253,25 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn regression_the_move_of_one_subscription_leaves_other_clients_alone() {
+        let sessions = Arc::default();
+        let [user, other] = [1, 2].map(|id| client(&sessions, id));
+        let mut evacuation = Box::pin(sessions.evacuate([1].into()));
+        assert!(timeout(POLL * 3, &mut evacuation).await.is_err());
+        respond(&user, Some(Scope::Listed), Some(0));
+        respond(&other, None, None);
+        assert!(timeout(POLL * 3, &mut evacuation).await.is_err());
+        assert!(user.dismissal().is_cancelled());
+        drop(user);
+        assert!(evacuation.await.is_ok() && !other.dismissal().is_cancelled());
+    }
+
+    #[tokio::test]
     async fn a_client_that_acknowledges_nothing_is_named_and_goes_on() {
         let sessions = Arc::default();
         let stuck = client(&sessions, 10);
-        let evacuation = Evacuation {
-            sessions: &sessions,
-            scope: Scope::All,
-            patience: Duration::ZERO,
-        };
+        let mut evacuation = Evacuation::new(&sessions, Scope::All, BTreeSet::new()).await;
+        evacuation.patience = Duration::ZERO;
         stuck.notice().post(Some(Scope::All));
         respond(&stuck, Some(Scope::All), Some(7));
         let refusal = evacuation

@@ -1,6 +1,6 @@
 //! Finds homes for the subscriptions that a member had before an upgrade or a join, and merges those that exist twice.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ferrymq_engine::{Failure, SubscriptionExport, TopicReply, TopicRequest};
@@ -11,8 +11,8 @@ use tracing::{debug, warn};
 use super::calls::{Question, call};
 use super::transfer::{check_movable, detach, disconnect_users, empty_into, rows};
 use super::{ask, check_arrived, find, repeats, retained};
+use crate::engine_thread::handle::Connection;
 use crate::homes::Homes;
-use crate::sessions::evacuation::Scope;
 
 /// How often a member looks for such subscriptions, and for members that lack its retained publications.
 const REVIEW: Duration = Duration::from_secs(3);
@@ -27,13 +27,22 @@ const TURN_POLL: Duration = Duration::from_millis(100);
 pub(super) async fn run(homes: &Homes) {
     let (engine, mut view) = (homes.handle().connect(), homes.handle().homes().watch());
     let (mut conflicts, mut round) = (BTreeSet::new(), 0);
+    // A copy stays closed to publications while its connection lives, so that it collects no repeats while its subscribers finish.
+    let mut closed = BTreeMap::new();
     while view.wait_for(Option::is_some).await.is_ok() {
         if let Ok(Some(TopicReply::Names(strays))) = ask(&engine, TopicRequest::Strays).await {
             conflicts.retain(|name| strays.contains(name));
+            let mut earlier = std::mem::take(&mut closed);
             for name in strays {
-                let Err(failure) = Box::pin(settle(homes, &name, round == 0)).await else {
+                let own = earlier
+                    .remove(&name)
+                    .unwrap_or_else(|| homes.handle().connect());
+                let Err(failure) = Box::pin(settle(homes, &own, &name, round == 0)).await else {
                     continue;
                 };
+                if failure.reason == ReasonCode::SUBSCRIPTION_IN_USE {
+                    closed.insert(name.clone(), own);
+                }
                 let qmgr = homes.handle().name();
                 debug!(%qmgr, "subscription {name:?} has no home here yet: {}", failure.reason);
                 if failure.reason == ReasonCode::SUB_ALREADY_EXISTS
@@ -46,6 +55,9 @@ pub(super) async fn run(homes: &Homes) {
         Box::pin(share_retained(homes)).await;
         round = (round + 1) % REVIEWS_PER_MOVE;
         sleep(REVIEW).await;
+        if view.borrow().is_none() {
+            closed.clear();
+        }
     }
 }
 
@@ -67,9 +79,14 @@ pub(super) fn home_of(homes: &Homes, key: &HomeKey) -> Option<QueueManagerName> 
     Some(homes.table()?.get(key)?.member().clone())
 }
 
-async fn settle(homes: &Homes, name: &str, may_move: bool) -> Result<(), Failure> {
+async fn settle(
+    homes: &Homes,
+    engine: &Connection,
+    name: &str,
+    may_move: bool,
+) -> Result<(), Failure> {
     let key = HomeKey::Subscription(name.to_owned());
-    let Some(found) = find(&homes.handle().connect(), name).await? else {
+    let Some(found) = find(engine, name).await? else {
         return Ok(());
     };
     match homes.home_of(&key) {
@@ -80,7 +97,7 @@ async fn settle(homes: &Homes, name: &str, may_move: bool) -> Result<(), Failure
     match homes.acquire(&key, false).await.map(drop) {
         Err(failure) if failure.reason == ReasonCode::HOME_ELSEWHERE => {
             let home = home_of(homes, &key).filter(|home| home != homes.handle().name());
-            Box::pin(merge(homes, name, &found, &home.ok_or(failure)?)).await
+            Box::pin(merge(homes, engine, name, &found, &home.ok_or(failure)?)).await
         }
         Ok(()) if may_move => Box::pin(join_client(homes, name, &found)).await,
         acquired => acquired,
@@ -136,7 +153,8 @@ async fn join_client(homes: &Homes, name: &str, found: &SubscriptionExport) -> R
         let _entrance = if found.users.is_empty() {
             None
         } else {
-            let evacuated = homes.handle().sessions().evacuate(Scope::Tied).await;
+            let users = found.users.iter().map(|it| it.0).collect();
+            let evacuated = homes.handle().sessions().evacuate(users).await;
             Some(evacuated.map_err(|why| Failure::home_unavailable(&key, &why))?)
         };
         homes
@@ -153,21 +171,22 @@ async fn join_client(homes: &Homes, name: &str, found: &SubscriptionExport) -> R
 
 async fn merge(
     homes: &Homes,
+    engine: &Connection,
     name: &str,
     found: &SubscriptionExport,
     home: &QueueManagerName,
 ) -> Result<(), Failure> {
-    let (engine, qmgr) = (homes.handle().connect(), homes.handle().name());
+    let qmgr = homes.handle().name();
     if !found.is_durable {
-        return disconnect_users(&engine, name).await.map(drop);
+        return disconnect_users(engine, name).await.map(drop);
     }
     let target = match call(homes, home, Question::Match(rows(found))).await {
         Err(failure)
             if failure.reason == ReasonCode::SUB_ALREADY_EXISTS && found.row.object.is_none() =>
         {
             let new = format!("{name}@{qmgr}");
-            disconnect_users(&engine, name).await?;
-            ask(&engine, TopicRequest::Rename(name.to_owned(), new.clone())).await?;
+            disconnect_users(engine, name).await?;
+            ask(engine, TopicRequest::Rename(name.to_owned(), new.clone())).await?;
             warn!(id = "FMQ9722W", %qmgr, "subscription {name:?} is now called {new:?} and keeps its messages, because the one on member {home} has another topic, selector, destination or owner. Resume it under the new name, or run DELETE SUB");
             return Ok(());
         }
@@ -175,14 +194,14 @@ async fn merge(
     };
     // What is on its way here may be older than the subscription at the home.
     check_arrived(homes).await?;
-    detach(&engine, name).await?;
+    detach(engine, name).await?;
     timeout(TURN_MAX, Box::pin(wait_for_turn(homes, found)))
         .await
         .unwrap_or_default();
     let repeats = Box::pin(repeats::find(homes, found, home, &target)).await?;
     let dropped = repeats.len();
-    ask(&engine, TopicRequest::DropRepeats(name.to_owned(), repeats)).await?;
-    if let Some(found) = find(&engine, name).await? {
+    ask(engine, TopicRequest::DropRepeats(name.to_owned(), repeats)).await?;
+    if let Some(found) = find(engine, name).await? {
         empty_into(homes, name, &found, home, &target).await?;
         let moved = found.depth;
         warn!(id = "FMQ9721W", %qmgr, "subscription {name:?} also existed on member {home}, and was merged into that one. Messages moved: {moved}; dropped because {home} holds the same publication: {dropped}. A moved one may repeat a publication that was consumed on another member or, with JMS or DESTCORL, one that {home} holds under another id");

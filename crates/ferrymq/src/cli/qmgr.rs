@@ -18,7 +18,7 @@ pub(crate) enum QmgrCommand {
         /// Queue manager to delete
         #[arg(id = "of", value_name = "QMGR", value_parser = parse::name::<QueueManagerName>)]
         queue_manager: QueueManagerName,
-        /// First pass its messages and applications to the other members of its uniform cluster. Never discards, even with --yes
+        /// First pass its messages and applications to the other members of its uniform cluster. It fails rather than discard a backlog, even with --yes
         #[arg(long)]
         hand_over: bool,
     },

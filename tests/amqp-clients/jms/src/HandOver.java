@@ -22,19 +22,98 @@ class HandOver {
                 Echo fast = new Echo("fast", DeliveryMode.NON_PERSISTENT, "jms.forceAsyncSend=false");
                 Echo forced = new Echo("forced", DeliveryMode.PERSISTENT, "jms.forceAsyncSend=true");
                 Echo busy = new Echo("busy", DeliveryMode.PERSISTENT, "jms.prefetchPolicy.all=20");
-                Workers workers = new Workers()) {
+                Workers workers = new Workers();
+                Watchers watchers = new Watchers()) {
             List<Echo> clients = List.of(plain, fast, forced, busy);
             for (Echo client : clients) {
                 client.advance();
             }
             busy.isBusy = true;
-            Node.ferrymq("qmgr", "delete", "QM2", "--hand-over", "--timeout", "2m");
+            Session asker = plain.connection.createSession();
+            Queue replies = asker.createTemporaryQueue();
+            asker.createProducer(replies).send(asker.createTextMessage("unread"));
+            FutureTask<String> handOver = new FutureTask<>(() -> Node.ferrymq("qmgr", "delete", "QM2", "--hand-over", "--timeout", "2m"));
+            new Thread(handOver).start();
+            // The hand-over would have ended the temporary queue by then, if it did not wait for it.
+            workers.advance(20);
+            assertEquals("unread", asker.createConsumer(replies).receive(Node.PATIENCE).getBody(String.class));
+            handOver.get();
             busy.isBusy = false;
             for (Echo client : clients) {
                 client.advance();
                 client.stop();
             }
-            assertAll(plain::check, fast::check, forced::check, busy::check, workers::check);
+            assertAll(plain::check, fast::check, forced::check, busy::check, workers::check, watchers::check);
+        }
+    }
+
+    private static Connection throughSecondNode() throws JMSException {
+        String url = System.getenv("AMQP_URL").replaceFirst("[(](.*?),([^,)]*)", "($2,$1");
+        return new JmsConnectionFactory(url.replace("randomize=true", "randomize=false")).createConnection();
+    }
+
+    /** Non-durable subscribers on QM2 that hold a message at almost any time. Two of them share a subscription. */
+    private static final class Watchers implements AutoCloseable {
+        private final List<Connection> connections = new ArrayList<>();
+        private final Map<String, Integer> deliveries = new ConcurrentHashMap<>();
+        private final AtomicInteger sent = new AtomicInteger();
+        private final FutureTask<Void> publisher;
+
+        Watchers() throws JMSException {
+            try (Connection member = new JmsConnectionFactory(System.getenv("AMQP_URL").replace("*UNIFORM", "QM2")).createConnection()) {
+                Session claiming = member.createSession();
+                Topic topic = claiming.createTopic("watched");
+                claiming.createSharedConsumer(topic, "shared");
+                for (String name : List.of("shared", "shared", "own")) {
+                    Session session = open();
+                    MessageConsumer consumer = "own".equals(name) ? session.createConsumer(topic) : session.createSharedConsumer(topic, name);
+                    consumer.setMessageListener(message -> hold(name, message));
+                }
+            }
+            Session session = open();
+            MessageProducer producer = session.createProducer(session.createTopic("watched"));
+            publisher = new FutureTask<>(() -> {
+                while (true) {
+                    producer.send(session.createTextMessage(String.valueOf(sent.incrementAndGet())));
+                    Thread.sleep(100);
+                }
+            });
+            new Thread(publisher).start();
+        }
+
+        private Session open() throws JMSException {
+            Connection connection = throughSecondNode();
+            connections.add(connection);
+            connection.start();
+            return connection.createSession();
+        }
+
+        private void hold(String name, Message message) {
+            try {
+                int number = Integer.parseInt(message.getBody(String.class));
+                deliveries.merge(name + number, 1, Integer::sum);
+                for (int wait = 0; wait < 30 && sent.get() < number + 2; wait++) {
+                    LockSupport.parkNanos(10_000_000);
+                }
+            } catch (JMSException error) {
+                deliveries.put(error.toString(), 0);
+            }
+        }
+
+        void check() throws Exception {
+            int before = sent.get();
+            for (String name : List.of("shared", "own")) {
+                Node.eventually(true, () -> IntStream.range(before, sent.get()).anyMatch(number -> deliveries.containsKey(name + number)));
+            }
+            assertEquals(List.of(), deliveries.entrySet().stream().filter(entry -> entry.getValue() != 1).toList());
+        }
+
+        @Override
+        public void close() throws JMSException {
+            publisher.cancel(true);
+            for (Connection connection : connections) {
+                connection.close();
+            }
         }
     }
 
@@ -45,8 +124,7 @@ class HandOver {
         private final Set<String> errors = ConcurrentHashMap.newKeySet();
 
         Workers() throws Exception {
-            String secondNodeFirst = System.getenv("AMQP_URL").replaceFirst("[(](.*?),([^,)]*)", "($2,$1");
-            connection = new JmsConnectionFactory(secondNodeFirst.replace("randomize=true", "randomize=false")).createConnection();
+            connection = throughSecondNode();
             for (int index = 0; index < 7; index++) {
                 Node.ferrymq("mqsc", "QM2", "-e", "DEFINE QLOCAL(BUSY." + index + ")");
                 Session session = connection.createSession();
@@ -70,9 +148,13 @@ class HandOver {
             connection.start();
         }
 
-        void check() throws Exception {
+        void advance(int messages) throws Exception {
             List<Integer> before = counts.stream().map(AtomicInteger::get).toList();
-            Node.eventually(true, () -> IntStream.range(0, counts.size()).allMatch(at -> counts.get(at).get() > before.get(at) + 1));
+            Node.eventually(true, () -> IntStream.range(0, counts.size()).allMatch(at -> counts.get(at).get() >= before.get(at) + messages));
+        }
+
+        void check() throws Exception {
+            advance(2);
             assertEquals(Set.of(), errors);
         }
 

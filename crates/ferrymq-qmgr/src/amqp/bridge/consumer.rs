@@ -221,7 +221,11 @@ impl Consumer {
         self.buffer.delays_probe()
             || self.buffer.wants_probe(self.credit)
             || self.unsettled.has_deferred()
-            || self.has_message_as_probe()
+            || self.holds_without_fetching()
+    }
+
+    fn holds_without_fetching(&self) -> bool {
+        self.has_message_as_probe() || (self.supply != Supply::Open && self.unsettled.count() > 0)
     }
 
     pub(super) fn probe_settled(&mut self, proves_batching: bool) {
@@ -314,7 +318,7 @@ impl Consumer {
         for sequence in self.unsettled.take_deferred() {
             calls.settle((self.link, self.call), sequence, Decision::UNSEEN, None);
         }
-        if self.has_message_as_probe() {
+        if self.holds_without_fetching() {
             // No fetch is under way that could report the idle timeout. This call returns no message, and fails after it.
             calls.ask(
                 Decision::UNSEEN.into_call(self.call, Vec::new()),

@@ -152,14 +152,6 @@ impl Bridge {
         is_quiet
     }
 
-    pub(in crate::amqp) fn dismiss(&mut self) {
-        let redirect = self.visit().and_then(Visit::leave);
-        let farewell = redirect.unwrap_or_else(|| {
-            try_again("the queue manager hands over to another member; connect again")
-        });
-        self.moves.leave(farewell);
-    }
-
     /// Ends the links of a connection that is to move. It is closed with the result, once its calls are answered.
     pub(in crate::amqp) fn take_farewell(&mut self) -> Option<Error> {
         let farewell = self

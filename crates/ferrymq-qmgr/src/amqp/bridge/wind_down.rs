@@ -3,15 +3,22 @@
 use std::time::Instant;
 
 use ferrymq_amqp::{Error, LinkId, Terminus};
+use tracing::warn;
 
 use super::Bridge;
-use crate::sessions::evacuation::ACKNOWLEDGEMENT_WAIT;
+use crate::amqp::group::Visit;
+use crate::amqp::try_again;
+use crate::application::Caller;
+use crate::sessions::evacuation::{ACKNOWLEDGEMENT_WAIT, Scope};
+use crate::text::shorten;
 
 /// What a consumer reads, which decides when it is stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Feed {
     /// First.
     Work,
+    /// A shared non-durable subscription. Like work if other consumers may stay, and otherwise never.
+    SharedPublications,
     /// When the work is acknowledged, because a listener may wait for one.
     Replies,
     /// Never: it browses, or its messages end with the connection.
@@ -21,16 +28,15 @@ pub(super) enum Feed {
 #[derive(Debug, Default)]
 pub(super) struct WindDown {
     is_active: bool,
-    reconnect: Option<Box<Reconnect>>,
+    departure: Option<Box<Departure>>,
 }
 
-/// A consumer must follow its source to another member.
+/// The connection closes once all is acknowledged. Only the idle timeout of its consumers limits that wait.
 #[derive(Debug)]
-struct Reconnect {
-    link: LinkId,
-    farewell: Error,
-    left: usize,
-    progress_at: Instant,
+struct Departure {
+    /// Set if a consumer must follow its source to another member; otherwise the connection was dismissed.
+    farewell: Option<Error>,
+    warns_at: Option<Instant>,
 }
 
 impl Bridge {
@@ -43,6 +49,7 @@ impl Bridge {
             }
         });
         match &terminus.selector {
+            _ if terminus.is_shared && !lasts => Feed::SharedPublications,
             _ if terminus.is_browser || terminus.is_dynamic || !lasts => Feed::Transient,
             Some(selector) if selector.contains("JMSCorrelationID") => Feed::Replies,
             _ => Feed::Work,
@@ -53,36 +60,58 @@ impl Bridge {
         if let Some(consumer) = self.consumer(link) {
             consumer.end_supply();
         }
-        self.wind_down.reconnect.get_or_insert_with(|| {
-            Box::new(Reconnect {
-                link,
-                farewell,
-                left: usize::MAX,
-                progress_at: Instant::now(),
-            })
-        });
+        self.depart(Some(farewell));
     }
 
-    /// Call it before consumers are served. Returns the deliveries that a move would repeat; `None` unless deliveries are withheld.
-    pub(in crate::amqp) fn wind_down(&mut self, must_leave: bool) -> Option<usize> {
-        let is_active = must_leave || self.wind_down.reconnect.is_some();
+    pub(in crate::amqp) fn dismiss(&mut self) {
+        self.depart(None);
+    }
+
+    fn depart(&mut self, farewell: Option<Error>) {
+        let warns_at = Some(Instant::now() + ACKNOWLEDGEMENT_WAIT);
+        (self.wind_down.departure)
+            .get_or_insert_with(|| Box::new(Departure { farewell, warns_at }));
+    }
+
+    /// Call it before consumers are served, with the scope of an evacuation that includes this connection.
+    /// Returns the deliveries that a move would repeat; `None` unless deliveries are withheld.
+    pub(in crate::amqp) fn wind_down(
+        &mut self,
+        caller: &Caller,
+        scope: Option<Scope>,
+    ) -> Option<usize> {
+        let departure = self.wind_down.departure.as_ref();
+        let is_active = scope.is_some() || departure.is_some();
+        let leaves_with_all = matches!(scope, Some(Scope::Tied | Scope::All))
+            && departure.is_none_or(|it| it.farewell.is_none());
         if !std::mem::replace(&mut self.wind_down.is_active, is_active) && !is_active {
             return None;
         }
-        let work = self.withhold(Feed::Work, is_active);
+        let shared = self.withhold(Feed::SharedPublications, is_active && !leaves_with_all);
+        let work = self.withhold(Feed::Work, is_active) + if leaves_with_all { 0 } else { shared };
         let replies = self.withhold(Feed::Replies, is_active && work == 0);
         // Replies that still flow must not look like progress.
         let left = if work > 0 { work } else { replies };
-        if let Some(reconnect) = &mut self.wind_down.reconnect {
-            if std::mem::replace(&mut reconnect.left, left) > left {
-                reconnect.progress_at = Instant::now();
-            }
-            if left == 0 || reconnect.progress_at.elapsed() >= ACKNOWLEDGEMENT_WAIT {
-                self.moves.leave(reconnect.farewell.clone());
-            } else {
-                // The end of the pause calls this again.
-                self.paused.insert(reconnect.link);
-            }
+        if let Some(departure) = self.wind_down.departure.take_if(|_| left == 0) {
+            let farewell = departure
+                .farewell
+                .or_else(|| self.visit().and_then(Visit::leave));
+            self.moves.leave(farewell.unwrap_or_else(|| {
+                try_again("the queue manager hands over to another member; connect again")
+            }));
+        } else if let Some(departure) = &mut self.wind_down.departure
+            && departure
+                .warns_at
+                .take_if(|at| *at <= Instant::now())
+                .is_some()
+        {
+            warn!(
+                id = "FMQ9713W",
+                qmgr = %caller.queue_manager_name(),
+                client = shorten(&self.client_id, 100),
+                messages = left,
+                "an AMQP client must move to another member, and gets no messages until it has acknowledged those that it holds; STOP CONN moves it now and delivers them again"
+            );
         }
         is_active.then_some(left)
     }

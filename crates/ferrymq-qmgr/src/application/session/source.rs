@@ -67,6 +67,10 @@ impl AnswerSource {
         self.session.listed.notice()
     }
 
+    pub(crate) fn note_client_id(&self, id: &str) {
+        self.session.listed.note_client_id(id);
+    }
+
     /// The client will send no more messages, so a dismissal may end the session by force.
     pub(crate) fn note_drained(&self) {
         self.session.listed.note_drained();

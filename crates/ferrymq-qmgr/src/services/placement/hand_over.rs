@@ -9,11 +9,12 @@ use ferrymq_mqsc::Command;
 use ferrymq_objects::{Queue, QueueManager, RETAINED_QUEUE, Usage};
 use ferrymq_types::{HomeKey, QueueManagerName, QueueName, ReasonCode};
 use futures::future::join_all;
+use tokio::sync::OwnedRwLockWriteGuard;
 use tokio::time::{Instant, timeout};
 use tonic::Status;
 
-use super::PlacementService;
 use super::delete::{EXPENDABLE, describe};
+use super::{PlacementService, temporary};
 use crate::error::call_error_with;
 use crate::homes::Homes;
 use crate::movable::Mobility;
@@ -84,7 +85,8 @@ impl PlacementService {
             if left < least {
                 (least, progress_at) = (left, Instant::now());
             } else if progress_at.elapsed() >= STALL_MAX {
-                let found = Vec::from_iter(problem.into_iter().chain([describe(&obstacles)]));
+                let found = problem.into_iter().chain([describe(&obstacles)]);
+                let found = Vec::from_iter(found.chain(clients.warning(name)));
                 let text = format!(
                     "{name} is suspended, but was not deleted, because nothing has left it for {STALL_MAX:?}: {}. Consume or move these messages and stop these applications, then repeat the command; or run RESUME QMGR CLUSTER({cluster}) on {name}",
                     found.join("; ")
@@ -102,9 +104,7 @@ impl PlacementService {
             }
             self.pause().await?;
         }
-        if clients.were_cut {
-            warnings.push(format!("applications that could not move were disconnected from {name}; their temporary queues have ended, and their non-durable subscriptions miss what is published until they have reconnected"));
-        }
+        warnings.extend(clients.warning(name));
         if let Some(heir) = &heir
             && let Err(failure) =
                 outcomes::confirm(self.replication(), defined.attributes.id, heir).await
@@ -176,12 +176,27 @@ struct Clients {
 }
 
 impl Clients {
-    async fn wait_for<T>(
+    fn warning(&self, name: &QueueManagerName) -> Option<String> {
+        self.were_cut.then(|| format!("applications that could not move were disconnected from {name}; their temporary queues have ended, and their non-durable subscriptions miss what is published until they have reconnected"))
+    }
+
+    /// Sends the AMQP clients in `scope` away. New ones wait until the result is dropped.
+    async fn evacuate(
         &mut self,
-        evacuation: impl Future<Output = Result<T, String>>,
-    ) -> Result<T, String> {
+        homes: &Homes,
+        scope: Scope,
+    ) -> Result<OwnedRwLockWriteGuard<()>, String> {
+        // The move would fail, and they would come back.
+        if let Some(member) = homes.others().into_iter().find(|it| !homes.is_up(it)) {
+            return Err(format!("{member} does not answer"));
+        }
+        // Before deliveries stop in vain, and again after the wait for the acknowledgements.
+        Box::pin(temporary::check_backlogs(homes)).await?;
         let started = Instant::now();
-        let entrance = evacuation.await?;
+        let evacuation = homes.handle().sessions().wind_down(scope).await?;
+        Box::pin(temporary::check_backlogs(homes)).await?;
+        self.were_cut |= evacuation.has_clients();
+        let entrance = evacuation.dismiss().await?;
         self.waited += started.elapsed();
         Ok(entrance)
     }
@@ -201,24 +216,26 @@ async fn send_rest(
     // The default home passes on, so that new names go elsewhere.
     Box::pin(homes.default_home()).await.map_err(cause)?;
     let own = moving::rows(homes, |it| it.member() == me);
-    clients.were_cut |= homes.handle().callers() > 0
-        && own.iter().any(|(key, _)| !matches!(key, HomeKey::Queue(_)));
     let entrance = if own.is_empty() {
         None
     } else {
-        Some(clients.wait_for(moving::evacuate(homes)).await?)
+        Some(clients.evacuate(homes, Scope::Tied).await?)
     };
+    let had_callers = homes.handle().callers() > 0;
     Box::pin(moving::begin(homes, heir)).await.map_err(cause)?;
     drop(entrance);
+    clients.were_cut |= had_callers
+        && own
+            .iter()
+            .any(|(key, _)| matches!(key, HomeKey::Subscription(_)));
     // The dead letters of a subscription follow it.
     if !moving::rows(homes, |it| it.member() == me).is_empty() {
         return Ok(());
     }
     let is_empty = Box::pin(send_queues(homes, heir)).await.map_err(cause)?;
     if is_empty && disconnects {
+        let _entrance = clients.evacuate(homes, Scope::All).await?;
         clients.were_cut |= homes.handle().callers() > 0;
-        let sessions = homes.handle().sessions();
-        let _entrance = clients.wait_for(sessions.evacuate(Scope::All)).await?;
         moving::disconnect(homes, |it| {
             matches!(it.mobility(), Mobility::Unaware | Mobility::Movable(_))
         });
@@ -231,9 +248,10 @@ pub(super) fn is_expendable(queue: &str) -> bool {
     EXPENDABLE.contains(&queue) || queue == RETAINED_QUEUE
 }
 
-/// Returns `false` if a queue that only this member can have holds messages.
+/// Returns `false` if a permanent queue that only this member can have holds messages.
 async fn send_queues(homes: &Homes, heir: &QueueManagerName) -> Result<bool, Failure> {
-    let mut queues = Vec::from_iter(moving::filled_queues(homes).await?);
+    let (_, permanent) = temporary::filled_queues(homes).await?;
+    let mut queues = Vec::from_iter(permanent);
     queues.retain(|(name, it)| !is_expendable(name.as_str()) && it.usage != Usage::Transmission);
     let mut is_empty = true;
     for some in queues.chunks(SENT_AT_ONCE) {
