@@ -158,15 +158,19 @@ impl Leader {
         mut tickets: watch::Receiver<u64>,
         on_event: &impl Fn(Event),
     ) -> Result<Infallible, Deposed> {
+        let raft = self.replica.raft();
+        let mut server = raft.server_metrics();
         loop {
             tickets.changed().await.map_err(|_| Deposed::Stopped)?;
             let ticket = *tickets.borrow_and_update();
             self.replica.local().last_proof.set(Instant::now());
-            let proof = self
-                .replica
-                .raft()
-                .get_read_linearizer(ReadPolicy::ReadIndex)
-                .await;
+            // openraft waits for a follower's answer even if the leader becomes the only voter meanwhile, so a change starts it again.
+            let proof = loop {
+                tokio::select! {
+                    proof = raft.get_read_linearizer(ReadPolicy::ReadIndex) => break proof,
+                    changed = server.changed() => changed.map_err(|_| Deposed::Stopped)?,
+                }
+            };
             let proof = proof.map_err(|_| Deposed::NotLeader)?;
             if proof.read_log_id().committed_leader_id().term != self.vote.leader_id.term {
                 return Err(Deposed::NotLeader);

@@ -185,6 +185,22 @@ async fn the_leader_is_replaced_by_another_node() {
 }
 
 #[tokio::test]
+async fn regression_a_proof_ends_when_the_leader_becomes_the_only_voter() {
+    let mut cluster = Cluster::of_three().await;
+    let mut active = cluster.put(1).await;
+    cluster.set_wanted(&[active.node]);
+    let mut is_alone = false;
+    while !is_alone {
+        let membership = cluster.replica(active.node).metrics().membership_config;
+        is_alone = membership.voter_ids().count() == 1;
+        let ticket = active.proposer.prove();
+        if active.event().await != Event::Proved(ticket) {
+            active = cluster.lead().await;
+        }
+    }
+}
+
+#[tokio::test]
 async fn every_replica_learns_of_damage_on_a_follower() {
     let cluster = Cluster::of_three().await;
     let damaged = next_node(cluster.lead().await.node);
