@@ -156,6 +156,8 @@ mod tests {
         ],
         // Commands and the dead-letter service.
         &[2362, 4025, 9008, 9009, 9011, 9013, 9014],
+        // XA.
+        &[9024, 9025, 9026, 9027],
     ];
 
     #[test]

@@ -174,11 +174,14 @@ pub fn code(reason: ReasonCode) -> Code {
         | 9001
         | 9015
         | 9022
-        | 9023 => Code::FailedPrecondition,
+        | 9023
+        | 9026
+        | 9027 => Code::FailedPrecondition,
         2010 | 2013 | 2026 | 2027 | 2029 | 2030 | 2031 | 2046 | 2047 | 2049 | 2050 | 2061
         | 2090 | 2110 | 2255 | 2331 | 2334 | 2335 | 2425 | 2440 | 2442 | 2459 | 2473 | 2478
         | 2504 | 2516 | 2519 | 2522 | 9021 => Code::InvalidArgument,
-        9020 => Code::AlreadyExists,
+        9020 | 9025 => Code::AlreadyExists,
+        9024 => Code::NotFound,
         2080 => Code::OutOfRange,
         2298 => Code::Unimplemented,
         2003 | 9014 => Code::Aborted,

@@ -5,6 +5,7 @@
 //! [`Call`]s and gives [`Answer`]s.
 
 mod answer;
+mod branches;
 mod call;
 mod caller;
 mod gate;
@@ -31,6 +32,7 @@ pub(crate) use crate::homes::put_search::PutState;
 use crate::replication::Replication;
 use crate::security::{self, Arrival, Client, Security};
 pub(crate) use answer::{Answer, Found, Shown, pauses_readers};
+pub(crate) use branches::list_branches;
 pub(crate) use call::{Call, ConsumeCall, OpenCall, PutCall, ReadCall, SettleCall, Wait};
 pub(crate) use caller::{Caller, Outcome, object_name};
 pub(crate) use read::Browser;

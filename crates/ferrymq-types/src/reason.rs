@@ -365,6 +365,14 @@ reasons! {
     HOME_ELSEWHERE = 9022;
     /// No member of the uniform cluster can serve the name now.
     HOME_NOT_AVAILABLE = 9023;
+    /// No prepared branch has this Xid.
+    XID_UNKNOWN = 9024;
+    /// A branch with this Xid is already prepared.
+    XID_IN_USE = 9025;
+    /// An operator has committed this branch.
+    HEURISTIC_COMMIT = 9026;
+    /// An operator has rolled back this branch.
+    HEURISTIC_BACKOUT = 9027;
 }
 
 impl ReasonCode {

@@ -157,4 +157,8 @@ pub(crate) const PAGES: &[(u32, &str)] = &[
     (9021, include_str!("../reason_codes/9021.md")),
     (9022, include_str!("../reason_codes/9022.md")),
     (9023, include_str!("../reason_codes/9023.md")),
+    (9024, include_str!("../reason_codes/9024.md")),
+    (9025, include_str!("../reason_codes/9025.md")),
+    (9026, include_str!("../reason_codes/9026.md")),
+    (9027, include_str!("../reason_codes/9027.md")),
 ];

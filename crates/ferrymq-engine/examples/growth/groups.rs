@@ -8,7 +8,7 @@ const GROUPS: [(&str, &str); 10] = [
     ("Get", "::Get$"),
     (
         "Browse, commit, backout, open, close",
-        "::Browse$ ::Unlock$ ::Begin ::Commit$ ::BackOut ::Settle$ Deliveries ::Open$ ::Close$",
+        "::Browse$ ::Unlock$ ::Begin ::Commit$ ::Prepare$ ::EndBranch ::BackOut ::Settle$ Deliveries ::Open$ ::Close$",
     ),
     ("Channel transfers", "Sender Receive PrepareBatch"),
     ("Dead-letter requests", "DeadLetterRequest ::Move$ Job$"),

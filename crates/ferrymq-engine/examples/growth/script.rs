@@ -119,6 +119,7 @@ fn messaging(rig: &mut Rig) {
 }
 
 fn units(rig: &mut Rig) {
+    branches(rig);
     let ends: [fn(UnitOfWorkId, Vec<Sequence>) -> Request; 8] = [
         |id, _| Request::Commit { id },
         |id, _| Request::BackOut { id, cause: None },
@@ -176,6 +177,29 @@ fn units(rig: &mut Rig) {
         is_transacted: true,
         shares_keys_with: None,
     });
+}
+
+fn branches(rig: &mut Rig) {
+    let branch = || {
+        Box::new(ferrymq_engine::BranchId::new(
+            "app",
+            "1:01:".parse().expect("an Xid"),
+        ))
+    };
+    let id = rig.begin();
+    cycle(rig, Some(id));
+    rig.client(Client::Prepare {
+        id,
+        failures_seen: 0,
+        failures_outside: 0,
+        branch: branch(),
+    });
+    rig.client(Client::Branches(branch()));
+    rig.client(Client::BranchCounts);
+    rig.client(Client::EndBranch(
+        branch(),
+        ferrymq_engine::BranchEnd::Commit,
+    ));
 }
 
 fn queues(rig: &mut Rig) {

@@ -232,6 +232,24 @@ pub enum ClientRequest {
     StatisticsOf(QueueName),
     /// The dynamic queues with these names. Reply: [`crate::Reply::DynamicQueues`].
     FindDynamic(Vec<QueueName>),
+    /// As [`Self::Commit`], but only store the work as an XA branch, which outlives its connection. After a failure the unit of work
+    /// is backed out. Reply: [`crate::Reply::Done`].
+    Prepare {
+        /// The unit of work.
+        id: UnitOfWorkId,
+        /// Failed puts and joins that the application has seen.
+        failures_seen: u32,
+        /// Puts and joins that never reached the engine.
+        failures_outside: u32,
+        /// Its id from now on.
+        branch: Box<super::BranchId>,
+    },
+    /// End an XA branch: 9024 if it is unknown, 9026 or 9027 if its outcome was forced. Reply: [`crate::Reply::Done`].
+    EndBranch(Box<super::BranchId>, super::BranchEnd),
+    /// List a page of the XA branches that follow this one. Reply: [`ClientReply::Branches`].
+    Branches(Box<super::BranchId>),
+    /// Count the XA branches. Reply: [`ClientReply::BranchCounts`].
+    BranchCounts,
 }
 
 /// A step of a hand-over.
@@ -283,4 +301,8 @@ pub enum ClientReply {
     Topics(super::TopicReply),
     /// The replies to consecutive browses, which the runtime releases together. Never empty.
     BrowsePage(Vec<super::Browsed>),
+    /// In the order of their ids. Empty after the last.
+    Branches(Vec<super::BranchStatus>),
+    /// The answer to [`ClientRequest::BranchCounts`].
+    BranchCounts(super::BranchCounts),
 }

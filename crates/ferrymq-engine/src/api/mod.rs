@@ -1,6 +1,7 @@
 //! What goes into the engine and what comes out: plain data, shared by all components.
 
 mod back_out_cause;
+mod branches;
 mod client;
 mod cluster_topics;
 mod dead_letters;
@@ -22,6 +23,7 @@ pub(crate) mod undo_state;
 
 pub(crate) use back_out_cause::AttributedCause;
 pub use back_out_cause::BackOutCause;
+pub use branches::{BranchCounts, BranchEnd, BranchId, BranchStatus, Xid};
 pub use client::{BackoutAction, BackoutResult, ClientReply, ClientRequest, HandOverRequest};
 pub use cluster_topics::{SubscriptionExport, TopicReply, TopicRequest};
 pub use dead_letters::{DeadLetterReply, DeadLetterRequest};

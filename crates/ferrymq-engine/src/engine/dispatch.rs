@@ -112,6 +112,10 @@ impl Engine {
             Request::Client(ClientRequest::MoveCounts) => {
                 return self.query(step, id, connection, Query::MoveCounts(Pass::default()));
             }
+            Request::Client(ClientRequest::EndBranch(branch, end)) => {
+                let reply = backout_handler!(self).end_branch(step, connection, &branch, end);
+                return step.reply(id, self.journal.position(), reply);
+            }
             Request::Client(request) => self.client_request(step, connection, request),
             // These may wait; they answer by themselves.
             Request::Get(get) => match get_handler!(self).start_get(id, connection, get) {
@@ -474,18 +478,35 @@ impl Engine {
                 failures_seen,
                 failures_outside,
             } => {
-                let unit = self
-                    .transactions
-                    .get(id)
-                    .filter(|unit| unit.connection == connection);
-                if let Some(unit) = unit
-                    && unit.failed_calls.saturating_add(failures_outside) > failures_seen
-                {
-                    let cause = AttributedCause::call_failed(unit.first_failure.as_deref());
-                    backout_handler!(self).back_out_unit(step, id, &cause);
-                    return Err(Failure::of(ReasonCode::BACKED_OUT, &id));
-                }
+                backout_handler!(self).check_complete(
+                    step,
+                    connection,
+                    id,
+                    (failures_seen, failures_outside),
+                )?;
                 commit_handler!(self).commit(&mut self.topics, step, connection, id)
+            }
+            ClientRequest::Prepare {
+                id,
+                failures_seen,
+                failures_outside,
+                branch,
+            } => {
+                backout_handler!(self).check_complete(
+                    step,
+                    connection,
+                    id,
+                    (failures_seen, failures_outside),
+                )?;
+                backout_handler!(self).prepare(step, connection, id, *branch)
+            }
+            ClientRequest::Branches(after) => {
+                let page = ClientReply::Branches(self.transactions.branches().page(&after));
+                Ok((self.journal.position(), Reply::Client(page)))
+            }
+            ClientRequest::BranchCounts => {
+                let counts = ClientReply::BranchCounts(self.transactions.branches().counts());
+                Ok((Position::ZERO, Reply::Client(counts)))
             }
             ClientRequest::BackOut { id, cause } => {
                 let cause = AttributedCause::said(cause);
@@ -587,6 +608,7 @@ impl Engine {
             // It waits, so the caller has taken it.
             ClientRequest::WatchPresence(_)
             | ClientRequest::Topics(_)
+            | ClientRequest::EndBranch(..)
             | ClientRequest::Uncommitted
             | ClientRequest::MoveCounts
             | ClientRequest::Flush(_)

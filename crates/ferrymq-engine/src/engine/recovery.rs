@@ -21,6 +21,7 @@ use crate::handlers::subscriptions::subscription_handler;
 use crate::limits::Limits;
 use crate::queues::ChannelCause;
 use crate::topics::PERSISTENCE_PROPERTY;
+use crate::transactions::{BRANCH_QUEUE, BranchRecord};
 use crate::work::BTreeSet;
 
 /// Builds an engine from the rows of a store, in any order and without bodies; a new queue manager has none.
@@ -36,6 +37,7 @@ pub struct EngineBuilder {
     sent: Vec<(ObjectId, Sequence, u32)>,
     /// The managed queues of stored subscriptions.
     subscribed: BTreeSet<ObjectId>,
+    branches: Vec<(Sequence, BranchRecord)>,
 }
 
 impl EngineBuilder {
@@ -53,10 +55,10 @@ impl EngineBuilder {
             && entry_of(descriptor, row.body, 0, State::Available).aliases == IdAliases::default()
     }
 
-    /// Whether it needs more of every row of this queue, because the queue has an `ORDERKEY`.
+    /// Whether it needs more of every row of this queue, because the queue has an `ORDERKEY` or holds the records of XA branches.
     #[must_use]
     pub fn needs_whole_rows(&self, queue: ObjectId) -> bool {
-        self.engine.queues.get(queue).is_some_and(|q| q.is_keyed())
+        queue == BRANCH_QUEUE || self.engine.queues.get(queue).is_some_and(|q| q.is_keyed())
     }
 
     /// An engine that goes on after `position` of the journal, in run `epoch`.
@@ -73,6 +75,7 @@ impl EngineBuilder {
             faulted: Vec::new(),
             sent: Vec::new(),
             subscribed: BTreeSet::new(),
+            branches: Vec::new(),
         }
     }
 
@@ -103,6 +106,12 @@ impl EngineBuilder {
         self.engine
             .journal
             .number_used(sequence.get().max(row.body.get()));
+        // An unreadable record is kept and reported, like any message of an unknown queue.
+        if queue == BRANCH_QUEUE
+            && let Some(record) = BranchRecord::from_row(row)
+        {
+            return self.branches.push((sequence, record));
+        }
         if row.body.get() != sequence.get() {
             self.engine.bodies.recover_reference(row.body);
         }
@@ -131,6 +140,9 @@ impl EngineBuilder {
 
     /// A queue.
     pub fn queue(&mut self, queue: ObjectId, mut row: QueueRow) {
+        if queue == BRANCH_QUEUE {
+            return;
+        }
         self.engine.queues.recover_queue(queue, &mut row);
         if let Some(definition) = row.definition {
             provisioning_handler!(self.engine).recover_dynamic(
@@ -186,13 +198,27 @@ impl EngineBuilder {
 
     /// The engine. Effects are those of its first step: reports, triggers that are due, deletions that were under way.
     #[must_use]
-    pub fn finish(self, effects: &mut Vec<Effect>) -> Engine {
+    pub fn finish(mut self, effects: &mut Vec<Effect>) -> Engine {
         let mut engine = self.engine;
         let mut step = Step {
             now: self.now,
             effects,
         };
         engine.queues.recovered(&engine.catalog, self.now);
+        for (sequence, record) in self.branches {
+            engine
+                .transactions
+                .branches_mut()
+                .recover(&mut engine.queues, sequence, record);
+        }
+        let is_free = |queue, at| {
+            engine
+                .queues
+                .entry(queue, at)
+                .is_none_or(|it| !it.state.is_uncommitted())
+        };
+        self.failed.retain(|(queue, at, _)| is_free(*queue, *at));
+        self.faulted.retain(|(queue, at)| is_free(*queue, *at));
         provisioning_handler!(engine).adopt_backout_queues(self.now);
         let last = Sequence::new(engine.journal.last_sequence());
         engine.queues.resume_purges(&engine.catalog, last);

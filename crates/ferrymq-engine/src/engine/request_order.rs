@@ -61,6 +61,7 @@ impl Engine {
             }
             Request::Open { .. }
             | Request::OpenTopic { .. }
+            | Request::Client(ClientRequest::EndBranch(..))
             | Request::Inquire { handle: None } => return Vec::new(),
             // The end of a subscription must follow the acknowledgements on its queue.
             Request::Close { handle, .. }
@@ -78,9 +79,10 @@ impl Engine {
             | Request::Client(
                 ClientRequest::AttachSubscription(_) | ClientRequest::FindSubscription(_),
             ) => return vec![Resource::OtherDestinations],
-            Request::Commit { id } | Request::Client(ClientRequest::Commit { id, .. }) => {
-                (self.deliveries_of(*id), [Some(*id), None])
-            }
+            Request::Commit { id }
+            | Request::Client(
+                ClientRequest::Commit { id, .. } | ClientRequest::Prepare { id, .. },
+            ) => (self.deliveries_of(*id), [Some(*id), None]),
             Request::Settle {
                 of,
                 messages,
@@ -124,7 +126,8 @@ impl Engine {
         let mut held = self.resources_used(connection, request);
         let is_commit = matches!(
             request,
-            Request::Commit { .. } | Request::Client(ClientRequest::Commit { .. })
+            Request::Commit { .. }
+                | Request::Client(ClientRequest::Commit { .. } | ClientRequest::Prepare { .. })
         );
         let stores = is_commit || matches!(request, Request::Put(put) if put.syncpoint.is_none());
         let settles = !matches!(request, Request::Put(_) | Request::Get(_));

@@ -146,7 +146,7 @@ impl Forwarding {
             let is_outbox = self.outboxes.contains_key(&id);
             let entries = queues.get(id)?.entries(Unbounded);
             let (last, _) = entries
-                .filter(|(_, it)| is_outbox || may_be_moving(it))
+                .filter(|(_, it)| !it.state.is_uncommitted() && (is_outbox || may_be_moving(it)))
                 .last()?;
             Some((id, last))
         };

@@ -16,7 +16,7 @@ use crate::queues::{QueueState, Queues};
 use crate::redistribution::Redistribution;
 use crate::routes::Routes;
 use crate::topics::is_managed;
-use crate::transactions::Transactions;
+use crate::transactions::{Transactions, UnitOfWork};
 use crate::work::{BTreeMap, BTreeSet, VecDeque};
 
 /// How long puts wait for a name that moves. Then they are refused until it has arrived.
@@ -114,10 +114,7 @@ impl Pause {
     }
 
     /// Whether the move waits for this unit of work, which therefore must not wait for the move.
-    fn awaits(&self, queues: &Queues, transactions: &Transactions, id: UnitOfWorkId) -> bool {
-        let Some(unit) = transactions.get(id) else {
-            return false;
-        };
+    fn awaits(&self, queues: &Queues, unit: &UnitOfWork) -> bool {
         let may_be_publication = |queue: &QueueState| {
             is_managed(queue.name())
                 || queue
@@ -174,7 +171,11 @@ impl Forwarding {
         };
         // A put outside a unit of work may be what one of the connection's units needs to end.
         let units = unit.map_or_else(|| transactions.units_of(connection), |id| vec![id]);
-        let is_awaited = |id| pause.awaits(queues, transactions, id);
+        let is_awaited = |id| {
+            transactions
+                .get(id)
+                .is_some_and(|unit| pause.awaits(queues, unit))
+        };
         if !pause.is_sending && units.into_iter().any(is_awaited) {
             Verdict::Proceed
         } else if pause.since <= now && now.since(pause.since) < PAUSE_WAIT {
@@ -240,8 +241,8 @@ impl Forwarding {
             }
         }
         Ok(!transactions
-            .ids()
-            .any(|id| pause.awaits(queues, transactions, id)))
+            .unfinished()
+            .any(|unit| pause.awaits(queues, unit)))
     }
 
     pub(crate) fn is_parked(&self, connection: ConnectionId) -> bool {

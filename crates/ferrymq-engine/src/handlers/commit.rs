@@ -21,7 +21,7 @@ use crate::jobs::Jobs;
 use crate::journal::Journal;
 use crate::queues::{Cause, Queues, Watched};
 use crate::topics::Topics;
-use crate::transactions::{PendingTrigger, Transactions};
+use crate::transactions::{PendingTrigger, Transactions, UnitOfWork};
 
 handler! {
     CommitHandler, commit_handler! in commit;
@@ -119,32 +119,9 @@ impl CommitHandler<'_> {
         // A row and a body for each message, and the outcome.
         let messages = unit.puts.len().saturating_add(unit.gets.len());
         let mut changes = Vec::with_capacity(messages.saturating_mul(2).saturating_add(2));
-        for &(queue, sequence) in &unit.puts {
-            if let Some(entry) = self.queues.entry(queue, sequence)
-                && entry.is_persistent()
-                && let Some(message) = self.bodies.get(sequence)
-            {
-                let (row, body) = (
-                    self.journal.new_row(message, entry.body),
-                    message.body.clone(),
-                );
-                let body = self.bodies.is_first_reference(entry.body).then_some(body);
-                self.queues
-                    .changes_of_put(queue, sequence, row, body, &mut changes);
-                // A message that another member has moved here brings its backout count.
-                let due = unit.delays.get(&sequence).copied();
-                if due.is_some() || entry.backout_count > 0 {
-                    let delivery = DeliveryCount {
-                        due,
-                        ..DeliveryCount::of(entry.backout_count)
-                    };
-                    changes.push(Change::SetDeliveryCount {
-                        queue,
-                        sequence,
-                        delivery,
-                    });
-                }
-            }
+        match unit.branch_end.take() {
+            Some(record) => changes.extend(record),
+            None => self.store_puts(&unit, &mut changes),
         }
         for (sequence, locked) in unit.gets.iter() {
             if let Some(entry) = self.queues.entry(locked.queue, sequence) {
@@ -214,6 +191,37 @@ impl CommitHandler<'_> {
                 .remember_outcome(row, after, position > Position::ZERO, producer);
         }
         after
+    }
+
+    /// Adds the rows and bodies of the persistent puts.
+    pub(crate) fn store_puts(&mut self, unit: &UnitOfWork, changes: &mut Vec<Change>) {
+        for &(queue, sequence) in &unit.puts {
+            if let Some(entry) = self.queues.entry(queue, sequence)
+                && entry.is_persistent()
+                && let Some(message) = self.bodies.get(sequence)
+            {
+                let (row, body) = (
+                    self.journal.new_row(message, entry.body),
+                    message.body.clone(),
+                );
+                let body = self.bodies.is_first_reference(entry.body).then_some(body);
+                self.queues
+                    .changes_of_put(queue, sequence, row, body, changes);
+                // A message that another member has moved here brings its backout count.
+                let due = unit.delays.get(&sequence).copied();
+                if due.is_some() || entry.backout_count > 0 {
+                    let delivery = DeliveryCount {
+                        due,
+                        ..DeliveryCount::of(entry.backout_count)
+                    };
+                    changes.push(Change::SetDeliveryCount {
+                        queue,
+                        sequence,
+                        delivery,
+                    });
+                }
+            }
+        }
     }
 
     /// Shows the trigger messages of a unit of work that ended, however it did; those of `TRIGTYPE(EVERY)` only if it was

@@ -29,6 +29,19 @@ impl Queues {
         locked.is_some()
     }
 
+    /// Locks a message that an XA branch has got, with the backout count that it had then. Returns whether the message is there.
+    pub(crate) fn lock_prepared(
+        &mut self,
+        queue: ObjectId,
+        sequence: Sequence,
+        backouts: u32,
+    ) -> bool {
+        self.hide(queue, sequence, State::Locked);
+        let q = self.by_id.get_mut(&queue);
+        q.and_then(|q| q.change(sequence, |entry| entry.backout_count = backouts))
+            .is_some()
+    }
+
     fn queue_state(&mut self, id: ObjectId) -> &mut QueueState {
         self.by_id
             .entry(id)

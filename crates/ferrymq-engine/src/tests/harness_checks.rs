@@ -42,6 +42,11 @@ impl World {
             "{unserved:?}"
         );
         let (mut non_persistent, mut cached, mut available) = (0, 0, 0);
+        let branches = e.transactions().branches();
+        let prepared: Vec<_> = branches
+            .units()
+            .flat_map(|unit| unit.puts.clone())
+            .collect();
         let mut spilled = 0;
         for q in e.queues().iter() {
             let id = q.id();
@@ -99,7 +104,9 @@ impl World {
                 let written = self.rows.messages.contains_key(&(id, sequence));
                 assert_eq!(
                     written,
-                    entry.is_persistent() && entry.state != State::Uncommitted,
+                    entry.is_persistent()
+                        && (entry.state != State::Uncommitted
+                            || prepared.contains(&(id, sequence))),
                     "inv_c8: memory and rows agree on {id}/{sequence}"
                 );
             }
@@ -112,7 +119,15 @@ impl World {
             }
             assert_eq!(q.available_len(), shown);
         }
-        let rows = self.rows.messages.keys();
+        let (records, rows): (Vec<&(_, _)>, Vec<_>) = self
+            .rows
+            .messages
+            .keys()
+            .partition(|(queue, _)| *queue == crate::transactions::BRANCH_QUEUE);
+        assert_eq!(
+            records.len() as u64,
+            branches.counts().prepared + branches.counts().forced
+        );
         for (queue, sequence) in rows {
             assert!(
                 e.queues().entry(*queue, *sequence).is_some(),

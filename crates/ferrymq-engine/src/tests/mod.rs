@@ -16,6 +16,7 @@ mod uniform_flow;
 mod account;
 mod admin;
 mod backout;
+mod branches;
 mod browse;
 mod browse_waits;
 mod channel_triggers;

@@ -126,8 +126,9 @@ impl Transactions {
     ) {
         for (sequence, message) in locked {
             if queues.join_key(message.queue, *sequence) {
-                let why = Failure::from(ReasonCode::BACKED_OUT)
-                    .explained("an earlier message with the same ORDERKEY value was backed out");
+                let why = Failure::from(ReasonCode::BACKED_OUT).explained(
+                    "an earlier message with the same ORDERKEY value was backed out or is in doubt",
+                );
                 self.note_failed_call(connection, Some(into), &why);
             }
         }

@@ -1,10 +1,12 @@
-//! The open units of work. They are in memory only, so a crash backs them out.
+//! The open units of work. They are in memory only, so a crash backs them out. Prepared ones are [`Branches`].
 //!
 //! Invariants:
 //! - A unit of work belongs to one connection (invariant A6).
 //! - The byte total is the sum over all open units of work (rule U18).
 //! - Only this component changes an open unit of work. Commit and backout take it out first.
 
+mod branch_record;
+mod branches;
 mod delivery_counts;
 mod idle;
 mod isolation;
@@ -23,10 +25,12 @@ use crate::journal::{Journal, Note};
 use crate::limits::DELIVERY_NOTE_DELAY;
 use crate::queues::Queues;
 use crate::work::{BTreeMap, BTreeSet, Bookmark, Page, VecDeque};
-use unit::{LockedMessage, UnitOfWork, bytes_of_gets, properties_of};
+use branches::Branches;
+use unit::{LockedMessage, bytes_of_gets, properties_of};
 
+pub(crate) use branch_record::{BRANCH_QUEUE, BranchRecord};
 pub(crate) use isolation::{DELIVERED_MARK, Seen, blame, evidence_of};
-pub(crate) use unit::{PendingReport, PendingTrigger};
+pub(crate) use unit::{PendingReport, PendingTrigger, UnitOfWork};
 
 #[derive(Debug, Default)]
 pub(crate) struct Transactions {
@@ -45,6 +49,7 @@ pub(crate) struct Transactions {
     timed_out: BTreeSet<(ConnectionId, UnitOfWorkId)>,
     /// Deliveries that are to be journaled if they last (rule U14).
     notes: VecDeque<(Timestamp, ObjectId, Sequence)>,
+    branches: Branches,
 }
 
 impl Transactions {
@@ -62,8 +67,17 @@ impl Transactions {
         self.units.get(&id)
     }
 
-    pub(crate) fn ids(&self) -> impl Iterator<Item = UnitOfWorkId> {
-        self.units.keys().copied()
+    /// The open and the prepared units of work.
+    pub(crate) fn unfinished(&self) -> impl Iterator<Item = &UnitOfWork> {
+        self.units.values().chain(self.branches.units())
+    }
+
+    pub(crate) const fn branches(&self) -> &Branches {
+        &self.branches
+    }
+
+    pub(crate) const fn branches_mut(&mut self) -> &mut Branches {
+        &mut self.branches
     }
 
     pub(crate) fn is_open(&self, id: UnitOfWorkId) -> bool {
@@ -431,9 +445,14 @@ impl Transactions {
 
     /// A unit of work of this step alone, which nobody else knows: it is committed before the step ends.
     pub(crate) fn begin_own(&mut self, connection: ConnectionId) -> UnitOfWorkId {
+        self.reopen(UnitOfWork::new(connection))
+    }
+
+    /// As [`Self::begin_own`], with the work of an XA branch.
+    pub(crate) fn reopen(&mut self, unit: UnitOfWork) -> UnitOfWorkId {
         let id = UnitOfWorkId::NONE;
-        self.units.insert(id, UnitOfWork::new(connection));
-        self.units_by_connection.insert((connection, id));
+        self.units_by_connection.insert((unit.connection, id));
+        self.units.insert(id, unit);
         id
     }
 

@@ -1,6 +1,6 @@
 //! Units of work: in memory until they are committed, then one write set.
 
-use ferrymq_types::{MessageRow, ObjectId, Sequence, Timestamp, TopicString};
+use ferrymq_types::{Change, MessageRow, ObjectId, Sequence, Timestamp, TopicString};
 
 use super::idle::Idleness;
 use super::isolation::Deliveries;
@@ -47,6 +47,10 @@ pub(crate) struct UnitOfWork {
     pub(crate) first_failure: Option<Box<Failure>>,
     /// When its puts with a delivery delay are due.
     pub(crate) delays: BTreeMap<Sequence, Timestamp>,
+    /// Set while an XA branch ends: the changes of its record. Its puts are stored already.
+    pub(crate) branch_end: Option<Vec<Change>>,
+    /// It was prepared in an earlier run, and has lost its trigger messages.
+    pub(crate) is_recovered: bool,
 }
 
 #[derive(Debug)]
@@ -87,6 +91,8 @@ impl UnitOfWork {
             failed_calls: 0,
             first_failure: None,
             delays: BTreeMap::new(),
+            branch_end: None,
+            is_recovered: false,
         }
     }
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use ferrymq_conversion::Representation;
 use ferrymq_engine::{
-    BackOutCause, Browse, CloseOption, Failure, Get, HandleId, InputUse, JmsSubscription,
-    ObjectName, OpenOptions, Put, Settlement, Subscribe, TopicName,
+    BackOutCause, BranchEnd, Browse, CloseOption, Failure, Get, HandleId, InputUse,
+    JmsSubscription, ObjectName, OpenOptions, Put, Settlement, Subscribe, TopicName, Xid,
 };
 use ferrymq_objects::{Attributes, Authority};
 use ferrymq_types::{QueueName, Sequence, UnitOfWorkId};
@@ -79,6 +79,9 @@ pub(crate) enum Call {
     /// Without an id the unit of work is given one.
     Begin(Option<UnitOfWorkId>),
     Commit(UnitOfWorkId),
+    /// In place of a commit: stores the unit of work as an XA branch of the user, or else backs it out.
+    Prepare(UnitOfWorkId, Xid),
+    EndBranch(Xid, BranchEnd),
     BackOut(UnitOfWorkId, Option<Box<BackOutCause>>),
     /// Ends the waiting call or the consumer with this number, or acknowledges that call's error. Not answered.
     Cancel(u64),
@@ -107,7 +110,7 @@ impl Call {
             },
             Self::Get(call) => (call.request.syncpoint, false),
             Self::Begin(id) => (*id, false),
-            Self::Commit(id) | Self::BackOut(id, _) => (Some(*id), false),
+            Self::Commit(id) | Self::Prepare(id, _) | Self::BackOut(id, _) => (Some(*id), false),
             Self::Invalid { adds_to, .. } => (*adds_to, true),
             _ => return None,
         };

@@ -14,6 +14,8 @@ pub(super) fn is_read_only(request: &Request) -> bool {
         | Request::Client(
             ClientRequest::StatisticsOf(_)
             | ClientRequest::Uncommitted
+            | ClientRequest::Branches(_)
+            | ClientRequest::BranchCounts
             | ClientRequest::FindDynamic(_),
         )
         | Request::Dump { .. }

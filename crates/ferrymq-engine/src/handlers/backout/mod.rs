@@ -1,5 +1,6 @@
-//! Backs out units of work: on request, on disconnect, or after a timeout.
+//! Backs out units of work: on request, on disconnect, or after a timeout. Also prepares and ends XA branches.
 
+mod branches;
 mod idle;
 mod settle;
 
@@ -80,6 +81,25 @@ impl BackoutHandler<'_> {
         Ok((position, Reply::Done))
     }
 
+    /// Backs out a unit of work in which more puts and joins have failed than its application knows of.
+    pub(crate) fn check_complete(
+        &mut self,
+        step: &mut Step<'_>,
+        connection: ConnectionId,
+        id: UnitOfWorkId,
+        (seen, outside): (u32, u32),
+    ) -> Result<(), Failure> {
+        if let Some(unit) = self.transactions.get(id)
+            && unit.connection == connection
+            && unit.failed_calls.saturating_add(outside) > seen
+        {
+            let cause = AttributedCause::call_failed(unit.first_failure.as_deref());
+            self.back_out_unit(step, id, &cause);
+            return Err(Failure::of(ReasonCode::BACKED_OUT, &id));
+        }
+        Ok(())
+    }
+
     /// Backs out: its puts are gone, its gets are back in their places with one backout more, and those whose count reached
     /// the threshold are moved, in one write set (invariants B1, B2, O3).
     pub(crate) fn back_out_unit(
@@ -118,12 +138,21 @@ impl BackoutHandler<'_> {
         self.connections
             .unit_ended(unit.connection, &unit.moved_handles, id, false);
         let evidence = evidence_of(self.queues, &unit);
+        let mut plan = Plan::default();
         for &(queue, sequence) in &unit.puts {
-            if let Some(removed) = message_handler!(self).remove(queue, sequence) {
+            let Some(removed) = message_handler!(self).remove(queue, sequence) else {
+                continue;
+            };
+            if unit.branch_end.is_some() {
+                self.bodies
+                    .changes_of_removal(queue, sequence, &removed.entry, &mut plan.changes);
+                plan.touched.extend([queue]);
+            } else {
                 self.bodies.drop_reference(removed.entry.body);
             }
         }
-        let mut plan = Plan::default();
+        plan.changes
+            .extend(unit.branch_end.take().unwrap_or_default());
         let mut returned = Vec::new();
         let mut failure: Option<Failed> = None;
         for (sequence, locked) in std::mem::take(&mut unit.gets).into_iter() {

@@ -314,7 +314,7 @@ impl SubscriptionHandler<'_> {
             && self.catalog.command_version() < Command::VERSION_OF_FULL_NAMES
         {
             let text = format!(
-                "a durable subscription's selector can have {SELECTOR_LENGTH_MAX} bytes until all nodes are upgraded"
+                "a durable subscription's selector can have {SELECTOR_LENGTH_MAX} bytes until the upgrade is confirmed"
             );
             return Err(Failure::of(ReasonCode::NODES_TOO_OLD, &name).explained(&text));
         }

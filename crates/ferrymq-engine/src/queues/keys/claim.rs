@@ -107,6 +107,8 @@ pub(super) struct Claim {
     locked: BTreeMap<Sequence, Option<u64>>,
     /// Messages that were backed out while others stayed locked.
     returned: BTreeSet<Sequence>,
+    /// Locked messages of XA branches. They may yet be backed out, whatever the holder does next.
+    prepared: BTreeSet<Sequence>,
     /// The latest delivery, until it is settled or joins a transaction.
     prefetched: Option<Sequence>,
 }
@@ -137,6 +139,7 @@ impl Claim {
             self.returned.remove(&sequence);
         }
         let delivery = self.locked.remove(&sequence)?;
+        self.prepared.remove(&sequence);
         self.prefetched.take_if(|last| *last == sequence);
         if returns {
             self.returned.insert(sequence);
@@ -150,12 +153,18 @@ impl Claim {
     }
 
     fn overtakes(&self, sequence: Sequence) -> bool {
-        self.returned.first().is_some_and(|first| *first < sequence)
+        [&self.returned, &self.prepared]
+            .iter()
+            .any(|it| it.first().is_some_and(|first| *first < sequence))
+    }
+
+    pub(super) fn prepare(&mut self, sequence: Sequence) {
+        self.prepared.insert(sequence);
     }
 
     /// The unit of work that may get the next message of the key while this claim lasts.
     pub(super) fn next_receiver(&self) -> Option<UnitOfWorkId> {
-        let holder = self.holder?;
+        let holder = self.holder.filter(|_| self.prepared.is_empty())?;
         let (last, _) = self.locked.last_key_value()?;
         (!self.overtakes(*last)).then_some(holder.unit)
     }

@@ -366,6 +366,15 @@ impl KeyIndex {
             .is_some_and(|state| state.locks.joined(sequence))
     }
 
+    pub(super) fn prepare(&mut self, sequence: Sequence) {
+        if let Some(slot) = self.slot_of(sequence)
+            && let Some(claim) = self.keys.get_mut(slot).and_then(|it| it.locks.claim_mut())
+        {
+            claim.prepare(sequence);
+            self.refresh(slot);
+        }
+    }
+
     /// A consumer has found nothing. If a message is reserved for it, its selector has refused that, and others may take it.
     pub(super) fn declined(&mut self, unit: UnitOfWorkId) {
         let key = self.sessions.last_key(unit);

@@ -211,6 +211,11 @@ impl Queues {
         self.update_keys(queue, |keys| keys.joined(sequence)) == Some(true)
     }
 
+    /// A locked message belongs to an XA branch now, and blocks its key for its holder too.
+    pub(crate) fn prepare_key(&mut self, queue: ObjectId, sequence: Sequence) {
+        self.update_keys(queue, |keys| keys.prepare(sequence));
+    }
+
     /// Has the waiting gets look again when the key of this message changes.
     pub(crate) fn await_key(&mut self, queue: ObjectId, sequence: Sequence) {
         self.update_keys(queue, |keys| keys.await_key_of(sequence));

@@ -517,3 +517,35 @@ fn changing_the_order_key_of_a_deep_queue_is_a_short_step() {
         assert!(large <= small, "{before} to {after}: {small} and {large}");
     }
 }
+
+#[test]
+fn an_xa_branch_blocks_its_key_until_it_ends() {
+    use crate::BranchEnd;
+    use crate::tests::branches::{end, prepare};
+
+    for (crashes, how, next) in [
+        (false, BranchEnd::Commit, "a2"),
+        (true, BranchEnd::Commit, "a2"),
+        (true, BranchEnd::BackOut(None), "a1"),
+    ] {
+        let mut w = ordered("a1 a2 b1");
+        let consumer = ClientRequest::BeginJmsPrefetch {
+            id: unit(9),
+            is_transacted: true,
+            shares_keys_with: None,
+        };
+        w.done(C1, Request::Client(consumer));
+        let first = expect(&mut w, 9, "a1");
+        w.begin(C1, unit(1));
+        settle(&mut w, 9, first, Settlement::Join(unit(1)));
+        w.done(C1, prepare(1));
+        expect(&mut w, 9, "b1");
+        if crashes {
+            w.crash();
+            assert_eq!(w.get_text("A"), "b1");
+        }
+        assert!(w.is_empty("A"));
+        w.done(C2, end(1, how));
+        assert_eq!(w.get_text("A"), next);
+    }
+}

@@ -235,3 +235,29 @@ fn resumed(name: &str) -> Subscribe {
         ..Subscribe::default()
     }
 }
+
+#[test]
+fn the_copies_of_an_xa_branch_share_one_body_across_a_crash() {
+    use super::branches::{end, prepare};
+    use crate::BranchEnd;
+
+    for (how, copies) in [
+        (BranchEnd::Commit, vec!["x"]),
+        (BranchEnd::BackOut(None), vec![]),
+    ] {
+        let mut b = Bench::new();
+        for queue in ["Q1", "Q2"] {
+            b.define(SUB, queue, &[("TOPICSTR", "news"), ("DEST", queue)]);
+        }
+        b.world.begin(C1, unit(1));
+        b.world
+            .put(super::triggers::under(1, publication("news", "x")));
+        b.world.done(C1, prepare(1));
+        b.world.crash();
+        assert!(b.texts("Q1").is_empty());
+        b.world.done(C2, end(1, how));
+        assert_eq!(b.texts("Q1"), copies);
+        assert_eq!(b.texts("Q2"), copies);
+        assert_eq!(b.world.rows.bodies.len(), copies.len());
+    }
+}

@@ -97,7 +97,7 @@ const fn acknowledges(request: &Request) -> bool {
         Request::Settle {
             settlement: Settlement::Commit(_),
             ..
-        } | Request::Client(ClientRequest::Commit { .. })
+        } | Request::Client(ClientRequest::Commit { .. } | ClientRequest::Prepare { .. })
     )
 }
 

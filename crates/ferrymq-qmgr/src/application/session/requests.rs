@@ -1,6 +1,8 @@
 //! Calls as requests to the engine.
 
-use ferrymq_engine::{ClientReply, ClientRequest, CloseOption, Failure, HandleId, Reply, Request};
+use ferrymq_engine::{
+    BranchId, ClientReply, ClientRequest, CloseOption, Failure, HandleId, Reply, Request,
+};
 use ferrymq_objects::{Action, Attributes};
 
 use super::Session;
@@ -103,6 +105,23 @@ impl Session {
                     failures_outside: failures.outside_engine,
                 };
                 (Kind::Done, Request::Client(commit))
+            }
+            Call::Prepare(id, xid) => {
+                let failures = self.calls().units.end(id);
+                let prepare = ClientRequest::Prepare {
+                    id: caller.unit_ids.engine_id(id),
+                    failures_seen: failures.reported,
+                    failures_outside: failures.outside_engine,
+                    branch: Box::new(BranchId::new(caller.user(), xid)),
+                };
+                (Kind::Done, Request::Client(prepare))
+            }
+            Call::EndBranch(xid, end) => {
+                let branch = Box::new(BranchId::new(caller.user(), xid));
+                (
+                    Kind::Done,
+                    Request::Client(ClientRequest::EndBranch(branch, end)),
+                )
             }
             Call::BackOut(id, cause) => {
                 self.calls().units.end(id);

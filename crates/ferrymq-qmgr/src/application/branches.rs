@@ -1,0 +1,56 @@
+//! What a transaction manager asks about its XA branches.
+
+use ferrymq_engine::{
+    BranchId, BranchStatus, ClientReply, ClientRequest, Failure, Reply, Request, Xid,
+};
+use ferrymq_objects::Command;
+use ferrymq_proto::status::CallError;
+use ferrymq_types::ReasonCode;
+
+use super::Caller;
+use crate::engine_thread::handle::{Connection, unexpected};
+
+/// The branches of one user, or of all.
+pub(crate) async fn list_branches(
+    connection: &Connection,
+    user: Option<&str>,
+) -> Result<Vec<BranchStatus>, Failure> {
+    let (mut all, mut after) = (
+        Vec::new(),
+        BranchId::before_all_of(user.unwrap_or_default()),
+    );
+    loop {
+        let request = Request::Client(ClientRequest::Branches(Box::new(after)));
+        let Reply::Client(ClientReply::Branches(mut page)) = connection.ask(request).await? else {
+            return Err(unexpected());
+        };
+        page.retain(|branch| user.is_none_or(|user| branch.id.user == user));
+        let Some(last) = page.last() else {
+            return Ok(all);
+        };
+        after = last.id.clone();
+        all.extend(page);
+    }
+}
+
+impl Caller {
+    /// The user's branches that are in doubt or have a forced outcome.
+    pub(crate) async fn branches(&self) -> Result<Vec<Xid>, CallError> {
+        let own = list_branches(&self.connection, Some(self.user())).await;
+        Ok(own
+            .map_err(|why| self.error(why))?
+            .into_iter()
+            .map(|branch| branch.id.xid)
+            .collect())
+    }
+
+    /// Fails while an older release may take over the queue manager, because that would deliver prepared messages.
+    pub(crate) fn check_xa(&self) -> Result<(), CallError> {
+        let definitions = self.replication.host().metadata().definitions();
+        if definitions.command_version >= Command::VERSION_OF_STORE_REVISION_1 {
+            return Ok(());
+        }
+        let text = "XA needs a confirmed upgrade; see `ferrymq cluster upgrade`";
+        Err(self.error(Failure::from(ReasonCode::NODES_TOO_OLD).explained(text)))
+    }
+}
