@@ -24,9 +24,12 @@ fn run_seeds(members: usize, count: u64) -> Vec<Statistics> {
     checked.collect()
 }
 
+fn is_chosen() -> bool {
+    number("FERRYMQ_SEED").is_some() || number("FERRYMQ_SIM_FIRST") > Some(1)
+}
+
 /// Seeds in which nothing happened would hold anything.
 fn assert_eventful(runs: &[Statistics]) {
-    let is_chosen = number("FERRYMQ_SEED").is_some() || number("FERRYMQ_SIM_FIRST") > Some(1);
     let total = |of: fn(&Statistics) -> u64| runs.iter().map(of).sum::<u64>();
     for (what, count) in [
         ("moves", total(|s| s.moves)),
@@ -39,7 +42,7 @@ fn assert_eventful(runs: &[Statistics]) {
         ("crashes", total(|s| s.crashes)),
         ("cuts", total(|s| s.cuts)),
     ] {
-        assert!(count > 0 || is_chosen, "no {what}");
+        assert!(count > 0 || is_chosen(), "no {what}");
     }
 }
 
@@ -50,5 +53,7 @@ fn a_hundred_members_hold() {
 
 #[test]
 fn four_members_hold() {
-    assert_eventful(&run_seeds(4, 4));
+    let runs = run_seeds(4, 4);
+    assert_eventful(&runs);
+    assert!(is_chosen() || runs.iter().any(|run| run.recovered_branches > 0));
 }

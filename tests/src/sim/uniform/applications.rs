@@ -183,6 +183,9 @@ impl World {
             self.scenario.statistics.puts += 1;
             self.ask(run, RUNTIME, Request::Put(Box::new(put)), Asker::Nobody);
         }
+        if self.wants_xa() {
+            return self.prepare(run, (RUNTIME, id), numbers, Vec::new());
+        }
         self.ask(
             run,
             RUNTIME,
@@ -273,7 +276,7 @@ impl World {
     }
 
     pub(super) fn consumer_answered(&mut self, index: usize, answer: Answer) -> Check {
-        let fails = self.dice.percent(30);
+        let (fails, prepares) = (self.dice.percent(30), self.wants_xa());
         let consumer = &mut self.scenario.consumers[index];
         let (run, connection, id) = (consumer.run, consumer.connection, consumer.unit);
         if consumer.has_left {
@@ -305,6 +308,13 @@ impl World {
                     return Ok(());
                 }
                 let commits = !(hangs || (fails && consumer.habit == Habit::Polls));
+                if commits && prepares {
+                    consumer.unit = UnitOfWorkId::NONE;
+                    let held = std::mem::take(&mut consumer.held);
+                    self.prepare(run, (connection, id), Vec::new(), held);
+                    self.schedule(10, Event::Consume(index));
+                    return Ok(());
+                }
                 consumer.ending = Some(commits);
                 let request = if commits {
                     self.scenario.ledger.committing(&consumer.held);

@@ -22,6 +22,8 @@ struct Record {
     /// A commit was asked for, perhaps without an answer.
     may_be_consumed: bool,
     is_consumed: bool,
+    /// An XA branch has put or got it, and is not decided.
+    is_in_doubt: bool,
     backouts: u32,
     last_member: Option<usize>,
     /// Channels that it has crossed in this phase.
@@ -49,6 +51,7 @@ impl Ledger {
             is_put: None,
             may_be_consumed: false,
             is_consumed: false,
+            is_in_doubt: false,
             backouts: 0,
             last_member: None,
             moves: 0,
@@ -59,6 +62,12 @@ impl Ledger {
     pub(super) fn put_answered(&mut self, messages: &[usize], is_put: bool) {
         for number in messages {
             self.records[*number].is_put = Some(is_put);
+        }
+    }
+
+    pub(super) fn set_in_doubt(&mut self, messages: &[usize], is_in_doubt: bool) {
+        for number in messages {
+            self.records[*number].is_in_doubt = is_in_doubt;
         }
     }
 
@@ -87,6 +96,9 @@ impl Ledger {
         };
         if record.is_consumed || record.is_put == Some(false) {
             return violated("no_duplicate", what("is delivered again"));
+        }
+        if record.is_in_doubt {
+            return violated("prepared_work_is_hidden", what("is delivered"));
         }
         if found != record.descriptor || !got.message.header.is_empty() {
             return violated("unchanged", what(&format!("has become {found:?}")));

@@ -3,8 +3,10 @@
 //! Producers put anywhere while consumers come and go, members are suspended and cut off, links break and, with odd seeds, power
 //! fails. Then the faults end, and further phases check that a drained member is empty, that no message circles, that
 //! consumers on single members get all the rest, and that idle workers share a backlog.
+//! With every second pair of seeds, applications use XA while the faults last.
 
 mod applications;
+mod branches;
 mod definitions;
 mod faults;
 mod gossip;
@@ -43,6 +45,8 @@ pub struct Statistics {
     pub crashes: u64,
     /// Links that broke.
     pub cuts: u64,
+    /// XA branches that were ended after a restart.
+    pub recovered_branches: u64,
 }
 
 /// Runs a uniform cluster of `members` queue managers.
@@ -58,6 +62,8 @@ pub fn run(seed: u64, members: usize) -> Result<Statistics, Violation> {
         consumers: Vec::new(),
         ledger: Ledger::default(),
         loses_power: seed % 2 == 1,
+        uses_xa: seed % 4 < 2,
+        branches: Vec::new(),
         statistics: Statistics::default(),
     };
     let mut world = World::new(scenario, metadata, dice);
@@ -76,6 +82,8 @@ enum Client {
     /// With the messages that the request commits.
     Producer(Vec<usize>),
     Consumer(usize),
+    Prepare(usize),
+    Decision(usize),
     Gossip,
 }
 
@@ -86,6 +94,8 @@ enum Event {
     Consume(usize),
     Leave(usize),
     Reconnect(usize),
+    /// The transaction manager ends a branch.
+    Decide(usize),
 }
 
 struct Uniform {
@@ -94,6 +104,8 @@ struct Uniform {
     consumers: Vec<Consumer>,
     ledger: Ledger,
     loses_power: bool,
+    uses_xa: bool,
+    branches: Vec<branches::Branch>,
     statistics: Statistics,
 }
 
@@ -105,6 +117,7 @@ impl Scenario for Uniform {
         match event {
             Event::Gossip(to, from) => world.gossip(to, from),
             Event::Consume(consumer) => world.consume(consumer),
+            Event::Decide(branch) => world.decide_branch(branch)?,
             Event::Leave(consumer) => world.leave(consumer),
             Event::Reconnect(member) => world.set_cut_off(member, false),
         }
@@ -118,6 +131,8 @@ impl Scenario for Uniform {
                 .ledger
                 .put_answered(&messages, answer.is_ok()),
             Client::Consumer(consumer) => world.consumer_answered(consumer, answer)?,
+            Client::Prepare(branch) => world.prepare_answered(branch, &answer),
+            Client::Decision(branch) => world.decision_answered(run, branch, answer)?,
             Client::Gossip => world.publish(run, answer),
         }
         Ok(())

@@ -56,6 +56,7 @@ impl World {
             self.advance(10)?;
         }
         self.dismiss_consumers();
+        self.scenario.uses_xa = false;
         self.advance(HEALING)?;
         self.scenario.ledger.check_moves("with faults", u32::MAX)
     }
