@@ -23,6 +23,8 @@ const FILES: &[&str] = &[
     "ferrymq/admin/v1/monitor.proto",
     "ferrymq/admin/v1/placement.proto",
     "ferrymq/admin/v1/replication.proto",
+    "ferrymq/admin/v1/upgrades.proto",
+    "ferrymq/admin/v1/xa.proto",
     "ferrymq/channel/v1/channel_service.proto",
     "ferrymq/gossip/v1/gossip_service.proto",
     "ferrymq/raft/v1/raft_service.proto",

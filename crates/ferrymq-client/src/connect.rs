@@ -23,6 +23,8 @@ use crate::error::is_unknown_call;
 use crate::schema::admin::v1::cluster_client::ClusterClient;
 use crate::schema::admin::v1::dlq_client::DlqClient;
 use crate::schema::admin::v1::plans_client::PlansClient;
+use crate::schema::admin::v1::upgrades_client::UpgradesClient;
+use crate::schema::admin::v1::xa_client::XaClient;
 use crate::{Admin, ClientError, Cluster, ConnectionError, Credentials, Dlq, ServerUrl};
 
 /// Bytes of a gRPC message beside the data of the message that it carries: descriptor, headers, framing.
@@ -333,6 +335,14 @@ impl Client {
 
     pub(crate) fn plans(&self) -> PlansClient<Service> {
         PlansClient::new(self.service()).max_decoding_message_size(RECEIVE_MAX)
+    }
+
+    pub(crate) fn upgrades(&self) -> UpgradesClient<Service> {
+        UpgradesClient::new(self.service())
+    }
+
+    pub(crate) fn xa(&self) -> XaClient<Service> {
+        XaClient::new(self.service()).max_decoding_message_size(RECEIVE_MAX)
     }
 
     pub(crate) fn dead_letters(&self) -> DlqClient<Service> {

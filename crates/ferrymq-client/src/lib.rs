@@ -35,6 +35,8 @@ mod platform;
 mod replication;
 mod session;
 mod stream;
+mod upgrade;
+mod xa;
 
 include!(concat!(env!("OUT_DIR"), "/schema.rs"));
 
@@ -75,6 +77,8 @@ pub use session::{
     Session, Subscription, reply_to,
 };
 pub use stream::Responses;
+pub use upgrade::UpgradeState;
+pub use xa::{BranchAction, XaBranch};
 
 /// Locks a mutex whose value stays valid if a holder panics.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

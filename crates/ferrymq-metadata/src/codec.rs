@@ -134,19 +134,6 @@ pub(crate) enum Proposed {
     Homes(ferrymq_types::ClusterName, Vec<ferrymq_types::HomeChange>),
 }
 
-/// Checks a proposal that any node may make: a command, or a change of a user, a placement or homes.
-///
-/// # Errors
-/// [`FormatError`] for anything else.
-pub(crate) fn check_proposal(bytes: &Bytes) -> Result<(), FormatError> {
-    match decode_proposal(bytes)? {
-        Proposed::Command(_) | Proposed::User(_) | Proposed::Placement(_) | Proposed::Homes(..) => {
-            Ok(())
-        }
-        Proposed::RaisedVersion(_) => Err(FormatError::Missing("command")),
-    }
-}
-
 /// Decodes a command.
 ///
 /// # Errors

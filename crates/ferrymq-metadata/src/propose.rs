@@ -317,7 +317,7 @@ impl Inner {
                 max: COMMAND_BYTES_MAX,
             });
         }
-        codec::check_proposal(&proposal).map_err(|e| ProposeError::Format(with_cause(&e)))?;
+        codec::decode_proposal(&proposal).map_err(|e| ProposeError::Format(with_cause(&e)))?;
         let deadline = Instant::now() + self.config.propose_timeout;
         let mut in_doubt = None;
         let mut asked = None;

@@ -488,7 +488,7 @@ impl RaftService for PeerService {
         if proposal.len() > COMMAND_BYTES_MAX {
             return Err(Status::invalid_argument("the command is too large"));
         }
-        codec::check_proposal(&proposal).map_err(|e| malformed(&e))?;
+        codec::decode_proposal(&proposal).map_err(|e| malformed(&e))?;
         let time = self.inner.config.propose_timeout;
         let result = proposed(self.inner.propose_here(proposal, time).await)?;
         self.introduced(wire::ProposeResponse {

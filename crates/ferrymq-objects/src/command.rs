@@ -604,7 +604,7 @@ impl CommandError {
             Self::Version { .. } => message("AMQ8101S", format!("Unexpected error: {self}.")),
             Self::NotYet { .. } => message(
                 "FMQ8050E",
-                "This command needs every node of the cluster to run this release of FerryMQ. Start the stopped nodes and upgrade the older ones."
+                "This command needs every node of the cluster to run this release of FerryMQ. Start the stopped nodes, upgrade the older ones, and confirm an upgrade with `ferrymq cluster upgrade --confirm`."
                     .to_owned(),
             ),
             Self::Changed { what, last } => {

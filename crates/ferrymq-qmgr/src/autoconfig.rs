@@ -44,7 +44,8 @@ pub(crate) async fn run(server: &Arc<CommandServer>) -> Result<(), RunError> {
     let has_scripts = !section.mqsc.is_empty() || !section.first_start.is_empty();
     let mut locals = server.queue_managers().all_local();
     locals.retain(|local| host.is_configured(local.handle.name()));
-    if has_scripts && locals.iter().any(commands::is_new) {
+    if has_scripts && !host.metadata().awaits_confirmation() && locals.iter().any(commands::is_new)
+    {
         // In a new cluster they say so within seconds. If one is down, what only this release has is refused, and the rest is done.
         let mut applied = host.metadata().watch();
         let newest = applied.wait_for(|a| a.definitions.command_version >= Command::VERSION);

@@ -59,6 +59,8 @@ use crate::services::monitor::MonitorService;
 use crate::services::placement::PlacementService;
 use crate::services::plans::PlansService;
 use crate::services::replication::ReplicationService;
+use crate::services::upgrades::UpgradesService;
+use crate::services::xa::XaService;
 use crate::store_format::follow_command_version;
 use crate::text::with_causes;
 use crate::web::{WebApp, WebListener};
@@ -584,6 +586,7 @@ fn peer_routes(server: &Arc<CommandServer>) -> Routes {
         .add_service(ReplicationService::server(&admin))
         .add_service(PlacementService::server(&admin))
         .add_service(PlansService::server(&admin))
+        .add_service(XaService::server(&admin))
         .add_service(admin_v1::auth_server::AuthServer::new(AuthService(
             admin.clone(),
         )))
@@ -620,6 +623,7 @@ async fn mq_routes(
     let replicas = ReplicationService::server(&admin);
     let placement = PlacementService::server(&admin);
     let plans = PlansService::server(&admin);
+    let (upgrades, xa) = (UpgradesService::server(&admin), XaService::server(&admin));
     let cluster = ClusterService(admin.clone());
     let cluster = ClusterServer::new(cluster);
     let admin = admin_v1::admin_server::AdminServer::new(admin);
@@ -633,6 +637,8 @@ async fn mq_routes(
         .add_service(replicas)
         .add_service(placement)
         .add_service(plans)
+        .add_service(upgrades)
+        .add_service(xa)
         .add_service(cluster);
     let routes = security::guard(security, routes)
         .add_service(health_service)

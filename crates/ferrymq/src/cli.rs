@@ -11,6 +11,7 @@ pub(crate) mod queue;
 mod replica;
 mod setup;
 mod topics;
+pub(crate) mod xa;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -205,6 +206,9 @@ pub(crate) enum Command {
     /// List, start and stop channels (shortcuts for MQSC)
     #[command(subcommand)]
     Channel(ChannelCommand),
+    /// List XA branches, and end those whose transaction manager is lost
+    #[command(subcommand)]
+    Xa(xa::XaCommand),
     /// Export, convert, check and test client channel definition tables
     #[command(subcommand)]
     Ccdt(CcdtCommand),

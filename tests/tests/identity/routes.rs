@@ -121,7 +121,7 @@ const NO_ROUTE: &str = "Messaging/Handshake Messaging/GetChannelTable Messaging/
 
 /// Services of operators and nodes that handle no single messages.
 const OTHER_SERVICES: &str = "Auth Balancing BatchService Cluster Discovery GossipService Monitor RaftService ReplicaService \
-    MoveRelay Placement Plans Replication UniformMember";
+    MoveRelay Placement Plans Replication UniformMember Upgrades Xa";
 
 #[test]
 fn every_call_belongs_to_a_route_or_carries_no_message() {

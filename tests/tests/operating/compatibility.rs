@@ -49,8 +49,8 @@ fn check_stored_data(fixture: &str, prepare: &str) {
             repository(fixture).display()
         ),
     );
-    // The second start reads what the first has written.
-    for _ in 0..2 {
+    // Each start reads what the one before has written.
+    for start in 0..3 {
         let node = Served::start(&home, &path("ferrymq.toml"));
         if fixture == REPLICA {
             // The node may listen before its replica is active.
@@ -62,6 +62,18 @@ fn check_stored_data(fixture: &str, prepare: &str) {
         let run = |arguments: &[&str]| {
             check(&home.run(&[arguments, &["--url", &node.url]].concat()), 0).0
         };
+        let state = json(&run(&["cluster", "upgrade", "-o", "json"]));
+        assert_eq!(state["awaits_confirmation"], start < 2);
+        // Release 0.2.0 reads the formats 1 and 2.
+        let format = fs::read(path("data/qmgrs/QM1/journal/journal.meta")).unwrap()[8];
+        assert_eq!(format <= 2, start < 2);
+        if start == 1 {
+            run(&["cluster", "upgrade", "--confirm"]);
+            shell::run(
+                &home,
+                "eventually \"od -An -tu1 -j8 -N1 data/qmgrs/QM1/journal/journal.meta | grep '[34]'\"",
+            );
+        }
         // Purged messages are kept for a limited time, which has passed or will pass.
         let records = |text: &str| {
             Vec::from_iter(text.lines().map(json).filter(|r| {
@@ -179,6 +191,7 @@ fn run_on_cluster(archive: &str, options: &str, script: &str) -> Home {
 fn undoable_refused_and_moving_messages_of_the_last_release_stay_usable() {
     let script = r"
         eventually 'ferrymq cluster health'
+        ferrymq cluster upgrade --confirm
         ferrymq -m QM1 dlq undo --all --yes
         ferrymq -m QM1 dlq undo $(cat operation) --yes
         ferrymq -m QM1 browse KEPT -o ndjson >kept.new
@@ -203,6 +216,34 @@ END
     assert!(extends(&new, &old), "{new}\n{old}");
     assert_eq!(moved[0]["body"], "moving");
     assert_eq!(moved[0]["backout_count"], 1);
+}
+
+#[test]
+fn an_upgrade_is_confirmed_only_by_an_operator_and_with_every_node() {
+    let script = r#"
+        refused() { if "${@:2}" >said 2>&1; then false; else grep -F -- "$1" said; fi; }
+        ordered="DEFINE QLOCAL(ORDERED) ORDERKEY('account')"
+        eventually 'ferrymq cluster health --skip-channels 2>&1 | grep "can be taken back"'
+        refused 'cluster upgrade --confirm' ferrymq -m QM1 mqsc -e "$ordered"
+        kill $! && wait $!
+        eventually 'ferrymq cluster upgrade | grep "node3 does not answer"'
+        refused 'node3 does not answer' ferrymq cluster upgrade --confirm
+        ferrymq serve --config node3/ferrymq.toml >3.out &
+        eventually 'ferrymq cluster health --skip-channels'
+        formats() { for meta in $(find . -name journal.meta); do od -An -tu1 -j8 -N1 $meta; done | sort -u | xargs; }
+        test "$(formats)" = '1 2'
+        # The connected node passes the confirmation on.
+        eventually 'ferrymq cluster leader transfer node2'
+        ferrymq cluster upgrade --confirm
+        ferrymq cluster upgrade --confirm | grep 'no older release'
+        eventually 'test "$(formats)" = "3 4"'
+        ferrymq -m QM1 mqsc -e "$ordered"
+        "#;
+    run_on_cluster(
+        &format!("{LAST_RELEASE}/cluster.tar.xz"),
+        "--replicas 3",
+        script,
+    );
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! A rolling upgrade of three nodes from a release, under load from that release's clients.
+//! A rolling upgrade of three nodes from a release, under load from that release's clients. It is taken back once, and then confirmed.
 
 mod cluster;
 mod load;
@@ -50,6 +50,9 @@ fn upgrade(workspace: &Workspace, origin: Origin, old: &Path, new: &Path) -> Res
 
     Load::during(old, |load| {
         load.wait_for_traffic()?;
+        if let Some(fields) = &fields {
+            check_return([old, new], load, &mut nodes, fields)?;
+        }
         for (n, node) in NODES.into_iter().zip(&mut nodes) {
             eprintln!("xtask: upgrading node {n}");
             stop(node)?;
@@ -65,19 +68,16 @@ fn upgrade(workspace: &Workspace, origin: Origin, old: &Path, new: &Path) -> Res
             }
             if let (1, Some(fields)) = (n, &mut fields) {
                 fields.write_during()?;
+                let refusal = new
+                    .admin(1, "cluster upgrade --confirm")
+                    .err()
+                    .unwrap_or_default();
+                expect(&refusal, "node2 runs an older release")?;
             }
             check_forwarding(old, &format!("OLD{n}"))?;
             check_forwarding(new, &format!("NEW{n}"))?;
         }
-        if origin != Origin::Example {
-            return Ok(());
-        }
-        eventually(|| {
-            let switched = NODES.into_iter().any(|n| new.has_logged(n, "FMQ9077I"));
-            switched
-                .then_some(())
-                .ok_or_else(|| "the cluster did not raise its command version".to_owned())
-        })?;
+        new.admin(1, "cluster upgrade --confirm")?;
         load.wait_for_traffic()
     })?;
 
@@ -93,6 +93,39 @@ fn upgrade(workspace: &Workspace, origin: Origin, old: &Path, new: &Path) -> Res
     fields.map_or(Ok(()), |fields| fields.check_downgrade_refused())?;
     eprintln!("xtask: definitions, stored messages and dead letters are intact");
     fs::remove_dir_all(&directory).map_err(failed)
+}
+
+/// Upgrades every node, and returns to the old release. That must use what the new one has written, also after its crash.
+fn check_return(
+    [old, new]: [Release<'_>; 2],
+    load: &Load,
+    nodes: &mut [Process],
+    fields: &StoredFields<'_>,
+) -> Result<(), String> {
+    let mut replace_all = |release: Release<'_>| {
+        NODES
+            .into_iter()
+            .zip(&mut *nodes)
+            .try_for_each(|(n, node)| {
+                if n == 2 {
+                    node.kill();
+                } else {
+                    stop(node)?;
+                }
+                *node = release.serve(n)?;
+                eventually(|| old.admin(n, "cluster health"))?;
+                load.wait_for_traffic()
+            })
+    };
+    eprintln!("xtask: upgrading all nodes without a confirmation");
+    replace_all(new)?;
+    expect(&new.admin(1, "cluster upgrade")?, "can be taken back;")?;
+    check_forwarding(new, "UNCONFIRMED")?;
+    fields.check_across(|| {
+        eprintln!("xtask: taking the upgrade back");
+        replace_all(old)
+    })?;
+    check_forwarding(old, "RETURNED")
 }
 
 /// Stores a message and a dead letter for [`check_stored`].

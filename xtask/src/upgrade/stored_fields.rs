@@ -41,6 +41,16 @@ impl<'a> StoredFields<'a> {
         Ok(Some(fields))
     }
 
+    /// Writes a sample while the upgrade is not confirmed, and uses it after the `downgrade`.
+    pub(super) fn check_across(
+        &self,
+        downgrade: impl FnOnce() -> Result<(), String>,
+    ) -> Result<(), String> {
+        let sample = self.write("UNCONFIRMED", false)?;
+        downgrade()?;
+        self.check(&sample)
+    }
+
     /// Only node 1 is upgraded. A replica of the old release must be able to use what it writes.
     pub(super) fn write_during(&mut self) -> Result<(), String> {
         self.activate(1)?;

@@ -209,7 +209,10 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                                 }
                                 Proposed::RaisedVersion(version) => {
                                     contents.raise_version(version, &mut changes);
-                                    Ok(None)
+                                    Ok(Some(ferrymq_proto::storage_v1::DefinitionOutcome {
+                                        index: entry.log_id.index,
+                                        words: Vec::new(),
+                                    }))
                                 }
                             })
                             .map_err(|e| {

@@ -157,6 +157,33 @@ impl AdminRequest for crate::schema::admin::v1::CreateClusterBackupRequest {
     }
 }
 
+impl AdminRequest for crate::schema::admin::v1::GetUpgradeRequest {
+    fn operation(&self) -> Operation {
+        Operation::new("get-upgrade", Display, "")
+    }
+}
+
+impl AdminRequest for crate::schema::admin::v1::ConfirmUpgradeRequest {
+    fn operation(&self) -> Operation {
+        Operation::new("confirm-upgrade", Administer, "")
+    }
+}
+
+impl AdminRequest for crate::schema::admin::v1::ListBranchesRequest {
+    fn operation(&self) -> Operation {
+        Operation::new("list-branches", Display, &self.queue_manager)
+    }
+}
+
+impl AdminRequest for crate::schema::admin::v1::ForceBranchRequest {
+    fn operation(&self) -> Operation {
+        let detail = format!("{} {}", self.action, self.user());
+        Operation::new("force-branch", Administer, &self.queue_manager)
+            .on(&self.xid)
+            .with(detail.trim_end().to_owned())
+    }
+}
+
 impl AdminRequest for crate::schema::admin::v1::CheckPlanRequest {
     fn operation(&self) -> Operation {
         Operation::new("check-plan", Display, &self.queue_manager)

@@ -15,6 +15,8 @@ pub(crate) mod placement;
 pub(crate) mod plans;
 pub(crate) mod replication;
 mod server_trait;
+pub(crate) mod upgrades;
+pub(crate) mod xa;
 
 use ferrymq_engine::Failure;
 use ferrymq_types::QueueManagerName;

@@ -4,6 +4,7 @@ use prost::Message as _;
 use tonic::{Request, Response, Status, Streaming};
 
 use crate::commands::dry_run;
+use crate::error::call_error_with;
 use crate::schema::admin::v1 as pb;
 use crate::services::admin::{AdminService, Place, passed_on, run_response};
 use crate::services::server_trait::{apply, grpc_service};
@@ -64,6 +65,9 @@ impl pb::plans_server::Plans for PlansService {
                     .await;
             }
         };
+        // Without a majority the real run would refuse every command.
+        let current = Box::pin(self.0.server.host().metadata().current()).await;
+        current.map_err(|error| call_error_with(error.reason(), error.to_string()).to_status())?;
         let commands: Vec<String> = parts.into_iter().flat_map(|part| part.commands).collect();
         let refusals = Box::pin(dry_run::refusals(
             &self.0.server,

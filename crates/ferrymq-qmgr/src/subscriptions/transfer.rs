@@ -60,7 +60,7 @@ pub(super) async fn check_movable(
         HomeKey::Subscription(name.to_owned()),
         |failure: Failure| failure.reason.to_string(),
     );
-    let table = homes.table().ok_or("upgrade all nodes first")?;
+    let table = homes.table().ok_or("confirm the upgrade first")?;
     let is_moving = table
         .get(&key)
         .is_some_and(|home| home.successor().is_some());

@@ -23,6 +23,12 @@ pub(crate) enum ClusterCommand {
         #[arg(long)]
         yes: bool,
     },
+    /// Show whether an upgrade can still be taken back, or confirm it
+    Upgrade {
+        /// Enable the new release's features; no older release can run afterwards
+        #[arg(long)]
+        confirm: bool,
+    },
     /// Create a single-use join token, valid at the issuing node until that node stops
     Token {
         /// Token lifetime, at most 7d

@@ -5,6 +5,7 @@ mod placement;
 mod recover;
 mod repair;
 mod uniform_member;
+mod upgrade;
 
 use std::fs::File;
 use std::io::{Read as _, Write as _};
@@ -92,6 +93,7 @@ pub(crate) async fn run(
     match command {
         ClusterCommand::Members => members(invocation).await,
         ClusterCommand::Health { skip_channels } => health::run(invocation, skip_channels).await,
+        ClusterCommand::Upgrade { confirm } => upgrade::run(invocation, confirm).await,
         ClusterCommand::Repair { yes } => Box::pin(repair::run(invocation, yes)).await,
         ClusterCommand::Token {
             valid,

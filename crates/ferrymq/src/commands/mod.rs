@@ -36,6 +36,7 @@ mod store;
 mod sugar;
 mod topics;
 mod version;
+mod xa;
 
 use std::time::Duration;
 
@@ -175,6 +176,7 @@ async fn perform(invocation: &mut Invocation, command: Command) -> Result<(), Fa
         Command::Pub(args) => topics::publish(invocation, *args).await,
         Command::Sub(args) => topics::subscribe(invocation, *args).await,
         Command::Queue(command) => queue::run(invocation, command).await,
+        Command::Xa(command) => xa::run(invocation, command).await,
         Command::Channel(command) => channel::run(invocation, command).await,
         Command::Config(command) => config::run(invocation, command).await,
         Command::Auth(command) => auth::run(invocation, command).await,
@@ -322,6 +324,7 @@ fn limit(cli: &Cli) -> Option<Duration> {
             | Command::Browse(_)
             | Command::Auth(_)
             | Command::Queue(_)
+            | Command::Xa(_)
             | Command::Channel(_)
             | Command::Cluster(_)
             | Command::Qmgr(QmgrCommand::List)

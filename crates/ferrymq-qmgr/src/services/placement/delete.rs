@@ -23,6 +23,7 @@ use crate::moving::{self, outcomes};
 use crate::queue_managers::LocalQueueManager;
 use crate::services::admin::{Place, passed_on};
 use crate::services::cluster::refused;
+use crate::services::xa::XaService;
 
 /// Other queue managers that are asked at once.
 const ASKED_AT_ONCE: usize = 16;
@@ -120,6 +121,7 @@ impl PlacementService {
         let senders = self.cluster_senders_to(&defined);
         let mut warnings = Vec::new();
         if request.discard && !request.hand_over {
+            Box::pin(self.check_no_branches(name, who)).await?;
             let (own, others) =
                 tokio::join!(self.own_messages(name, false), self.messages_for(&defined));
             let has_unsent = !others.is_empty();
@@ -156,6 +158,20 @@ impl PlacementService {
         info!(id = "FMQ9632I", qmgr = %name, who, warnings = warnings.join("; "), "queue manager deleted");
         warnings.extend(self.reset_senders(&defined, who).await);
         Ok(pb::DeleteQueueManagerResponse { warnings })
+    }
+
+    /// Other resources depend on the outcome of a branch. A queue manager that is lost can be deleted all the same.
+    async fn check_no_branches(&self, name: &QueueManagerName, who: &str) -> Result<(), Status> {
+        if self.serves(name).await
+            && let Ok(branches) = XaService(self.anywhere()).list(name.to_string(), who).await
+            && !branches.is_empty()
+        {
+            let text = format!(
+                "{name} was not deleted, because it has XA branches; see `ferrymq xa list -m {name}`, and end them first"
+            );
+            return Err(call_error_with(ReasonCode::OBJECT_IN_USE, text).to_status());
+        }
+        Ok(())
     }
 
     /// Deletes a queue manager that runs here, or returns what stands against that. In a hand-over, `heir` gets its outcomes.

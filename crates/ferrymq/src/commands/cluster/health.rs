@@ -198,6 +198,9 @@ pub(super) async fn run(invocation: &mut Invocation, skip_channels: bool) -> Res
     let summary = health.summary(voters.filter(|m| m.role != "unreachable").count());
     invocation.output.answer(&summary, &health)?;
     if health.healthy {
+        if let Some(text) = super::upgrade::reminder(&connected.client).await {
+            invocation.output.remark(&text);
+        }
         Ok(())
     } else {
         let problems = plural(health.problems.len(), "problem");

@@ -248,7 +248,7 @@ fn time(millis: u64) -> String {
 }
 
 /// How long ago, as `3m12s`.
-fn age(millis: u64) -> String {
+pub(super) fn age(millis: u64) -> String {
     let seconds = now().since(Timestamp::from_millis(millis)).as_secs();
     let parts = [(86_400, "d"), (3_600, "h"), (60, "m"), (1, "s")];
     let first = parts.iter().position(|(unit, _)| seconds >= *unit);
