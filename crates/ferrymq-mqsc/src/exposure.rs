@@ -6,15 +6,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_authority::{User, grants, records_decide};
 use ferrymq_objects::{
-    Action, Authority, AuthorityObject, AuthorityProfile, Entity, ExpiryAction, LocalQueue, Queue,
-    QueueManager, Usage, quote,
+    Action, Authority, AuthorityChange, AuthorityObject, AuthorityProfile, Entity, ExpiryAction,
+    LocalQueue, Queue, QueueManager, Usage, quote,
 };
 use ferrymq_types::QueueName;
 
 const ACCESS: [Authority; 3] = [Authority::Browse, Authority::Get, Authority::Put];
 
-/// With more queues, a `DEFINE` does not search them for a `BOQNAME` that names the new one: a script would take quadratic time.
+/// With more queues, a command does not search all for those whose failed messages go to its own: a script would take quadratic time.
 const SEARCHED_MAX: usize = 500;
+
+/// The warnings that one command or plan prints.
+const SHOWN_MAX: usize = 10;
 
 /// Queues by name, with the word for their purpose.
 type Purposes = BTreeMap<QueueName, &'static str>;
@@ -22,14 +25,35 @@ type Purposes = BTreeMap<QueueName, &'static str>;
 /// A warning, with its remedy, for each such queue and each user or group.
 pub(crate) fn exposures(objects: &QueueManager) -> Vec<String> {
     let review = Review::new(objects);
-    review.warnings(review.all())
+    review.warnings(review.all(), |_| true)
 }
 
-/// The warnings for the queues to which an applied `action` has given such a purpose.
+/// The warnings that apply to the definitions `after` a plan, and did not apply `before` it.
+#[must_use]
+pub fn newly_exposed(before: &QueueManager, after: &QueueManager) -> Vec<String> {
+    let (known, mut warnings) = (BTreeSet::from_iter(exposures(before)), exposures(after));
+    warnings.retain(|it| !known.contains(it));
+    abridged(warnings)
+}
+
+/// The warnings for the queues that an applied `action` has opened, or to which it has given such a purpose.
 #[must_use]
 pub fn exposed_by(objects: &QueueManager, action: &Action) -> Vec<String> {
     if !records_decide(objects) {
         return Vec::new();
+    }
+    if let Action::ChangeAuthorities {
+        profile,
+        entities,
+        change,
+    } = action
+    {
+        let opened = opened_by(objects, profile, change);
+        return abridged(Review::new(objects).warnings(&opened, |it| entities.contains(it)));
+    }
+    if matches!(action, Action::AlterQueueManager { attributes } if attributes.get("AUTHREC").is_some())
+    {
+        return abridged(exposures(objects));
     }
     let mut found = Purposes::new();
     if let Some(queue) = changed_queue(objects, action) {
@@ -42,7 +66,40 @@ pub fn exposed_by(objects: &QueueManager, action: &Action) -> Vec<String> {
             found.entry(name.clone()).or_insert("backout");
         }
     }
-    Review::new(objects).warnings(&found)
+    abridged(Review::new(objects).warnings(&found, |_| true))
+}
+
+fn abridged(mut warnings: Vec<String>) -> Vec<String> {
+    if let more @ 1.. = warnings.len().saturating_sub(SHOWN_MAX) {
+        warnings.truncate(SHOWN_MAX);
+        warnings.push(format!("and {more} more; `ferrymq config check` lists all"));
+    }
+    warnings
+}
+
+/// The queues that a change of the records of `profile` may have opened.
+fn opened_by(
+    objects: &QueueManager,
+    profile: &AuthorityProfile,
+    change: &AuthorityChange,
+) -> Purposes {
+    let may_open = match change {
+        AuthorityChange::Set { add, .. } => {
+            is_generic(profile) && ACCESS.iter().any(|it| add.contains(it))
+        }
+        // A wider profile takes its place.
+        AuthorityChange::Delete => profile.object() == AuthorityObject::Queue,
+    };
+    let mut found = Purposes::new();
+    if may_open {
+        for (name, queue) in &objects.queues {
+            if objects.queues.len() <= SEARCHED_MAX || profile.covers(name.as_str()) {
+                add_purposes(objects, queue, &mut found);
+            }
+        }
+        found.retain(|name, _| profile.covers(name.as_str()));
+    }
+    found
 }
 
 fn changed_queue<'a>(objects: &'a QueueManager, action: &Action) -> Option<&'a Queue> {
@@ -141,7 +198,7 @@ impl<'a> Review<'a> {
             || names.any(|name| profile.covers(name.as_str()) && !self.all().contains_key(name))
     }
 
-    fn warnings(&self, queues: &Purposes) -> Vec<String> {
+    fn warnings(&self, queues: &Purposes, is_concerned: impl Fn(&Entity) -> bool) -> Vec<String> {
         if queues.is_empty() || !records_decide(self.objects) {
             return Vec::new();
         }
@@ -150,7 +207,10 @@ impl<'a> Review<'a> {
             .authorities
             .iter()
             .filter(|(profile, _)| is_generic(profile));
-        let entities: BTreeSet<_> = generic.flat_map(|(_, records)| records.keys()).collect();
+        let entities: BTreeSet<_> = generic
+            .flat_map(|(_, records)| records.keys())
+            .filter(|it| is_concerned(it))
+            .collect();
         let (mut warnings, mut broad) = (Vec::new(), BTreeMap::new());
         for (name, purpose) in queues {
             for entity in &entities {

@@ -72,7 +72,7 @@ pub use display::{
 };
 pub use error::SyntaxError;
 pub use export::{Definition, Subject, definitions, export, export_portable};
-pub use exposure::exposed_by;
+pub use exposure::{exposed_by, newly_exposed};
 pub use findings::{Finding, FindingKind, findings};
 pub use foreign::{NotReadable, Product, Translated, translate};
 pub use holds::{Diagnosis, Hold, HoldCause};

@@ -8,14 +8,19 @@ use ferrymq_types::{AttributeValue, CipherSpec};
 
 use crate::statement::{Pattern, Statement};
 
-/// What a setting does, from the reason in its [`NoEffect`]. The reason of one that closes channels ends by saying so; that goes first.
+/// What a setting does, from the reason in its [`NoEffect`]. The reason of one that refuses callers ends by saying so; that goes first.
 pub(crate) fn consequence(why: &str) -> String {
-    match why
-        .rsplit_once("; ")
-        .filter(|(_, end)| end.ends_with("nobody while this is set"))
-    {
-        Some((cause, refusal)) => format!("ends inbound connections, and {refusal}: {cause}"),
-        None => format!("has no effect: {why}"),
+    match why.rsplit_once("; ").unwrap_or_default() {
+        (cause, refusal) if refusal.ends_with("nobody while this is set") => {
+            format!("ends inbound connections, and {refusal}: {cause}")
+        }
+        (cause, refusal) if refusal.ends_with("this object are refused") => {
+            format!("refuses the connections that depend on this object: {cause}")
+        }
+        (cause, refusal) if refusal.starts_with("applications cannot open") => {
+            format!("closes its queue to applications if it has SIGNALG or ENCALG: {cause}")
+        }
+        _ => format!("has no effect: {why}"),
     }
 }
 

@@ -1,5 +1,7 @@
 //! The queue that a mistyped name may stand for.
 
+use std::collections::BTreeSet;
+
 use ferrymq_objects::QueueManager;
 use ferrymq_types::QueueName;
 
@@ -10,14 +12,15 @@ const AUTHORITY_CHECKS_MAX: usize = 8;
 /// Shorter names are all close to each other.
 const TYPO_LENGTH_MIN: usize = 4;
 
-/// A defined queue that the caller may know of, whose name differs only in case, or else also by one typing error. `None` if `name` is defined.
+/// A defined or `dynamic` queue that the caller may know of, whose name differs only in case, or else also by one typing error. `None` if `name` exists.
 #[must_use]
 pub fn similar_queue<'a>(
     objects: &'a QueueManager,
+    dynamic: &'a BTreeSet<QueueName>,
     name: &QueueName,
     may_know: impl Fn(&QueueName) -> bool,
 ) -> Option<&'a QueueName> {
-    if objects.queues.contains_key(name) {
+    if objects.queues.contains_key(name) || dynamic.contains(name) {
         return None;
     }
     let name = name.as_str();
@@ -28,6 +31,7 @@ pub fn similar_queue<'a>(
     let queues = folded.chain(objects.queues.values().take(COMPARED_MAX));
     let mut near: Vec<_> = queues
         .map(|queue| &queue.base().name)
+        .chain(dynamic.iter().take(COMPARED_MAX))
         .filter(|it| is_near(name, it.as_str()))
         .collect();
     near.sort_by_key(|it| !it.as_str().eq_ignore_ascii_case(name));

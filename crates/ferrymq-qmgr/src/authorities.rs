@@ -443,7 +443,8 @@ impl Asker {
         if self.is_unrestricted(&objects) {
             return Ok(());
         }
-        let stored = |(kind, name): &ObjectName| (*kind, handle.long_names().stored(*kind, name));
+        let stored =
+            |(kind, name): &ObjectName| (*kind, handle.dynamic_names().stored(*kind, name));
         let names: &[ObjectName] = &Vec::from_iter(names.iter().map(stored));
         let by_role = |authority| {
             names

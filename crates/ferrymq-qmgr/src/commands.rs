@@ -270,7 +270,7 @@ impl Executor<'_> {
                 query.name = self
                     .local
                     .handle
-                    .long_names()
+                    .dynamic_names()
                     .stored(query.object, &query.name);
                 rights::rights(&self.objects(), &query)
             }

@@ -10,6 +10,7 @@ mod browse_pages;
 mod commit;
 mod condition;
 pub(crate) mod dead_letters;
+mod dynamic_names;
 mod engine_clock;
 mod engine_memory;
 pub(crate) mod expiry_shifts;
@@ -17,7 +18,6 @@ mod group_commit;
 pub(crate) mod handle;
 mod large_reads;
 mod local_commit;
-mod long_names;
 mod note;
 mod pipeline;
 mod polling;
@@ -163,9 +163,9 @@ pub(crate) fn start(
         runtime,
         jobs: jobs.downgrade(),
     };
-    handle.long_names().update(&parts.engine);
+    handle.dynamic_names().update(&parts.engine);
     let mut thread = EngineThread {
-        long_names: handle.long_names().clone(),
+        dynamic_names: handle.dynamic_names().clone(),
         memory: EngineMemory::new(parts.room.clone(), &parts.engine),
         large_reads: LargeReads::new(parts.room.memory().clone()),
         polling: Polling::new(background.runtime.clone()),
@@ -244,7 +244,7 @@ struct EngineThread {
     orders: std::sync::mpsc::Sender<Order>,
     puts_allowed: bool,
     reservations: Reservations,
-    long_names: long_names::LongNames,
+    dynamic_names: dynamic_names::DynamicNames,
     review_at: Instant,
     timer: Option<Pin<Box<Sleep>>>,
     purge_pace: PurgePace,
@@ -698,7 +698,7 @@ impl EngineThread {
 
     /// Submits the write sets, and tells the engine and the readiness checks how much room is left.
     fn submit(&mut self, commit: &mut Commit) -> Result<(), String> {
-        self.long_names.update(&self.parts.engine);
+        self.dynamic_names.update(&self.parts.engine);
         self.parts.condition.note_removals(&self.write_sets);
         commit.submit(&mut self.write_sets, &mut self.gate, &mut self.parts.engine)?;
         if let Commit::Local(local) = commit {

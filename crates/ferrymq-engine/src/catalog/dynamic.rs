@@ -22,6 +22,9 @@ use crate::work::Rest;
 /// Ids of dynamic queues have this bit; those of definitions, which are counted from 1, never do.
 pub(crate) const ID_BIT: u64 = 1 << 63;
 
+/// Each change of the chosen names copies them.
+const CHOSEN_NAMES_MAX: usize = 500;
+
 /// A dynamic queue.
 #[derive(Debug)]
 pub(crate) struct Dynamic {
@@ -148,6 +151,14 @@ impl Catalog {
         if name.stored_name() != name.mq_name() || name.mq_name().len() >= QueueName::LENGTH_MAX {
             Arc::make_mut(&mut self.long_names).insert(name.clone());
         }
+        if !definition.definition_type.is_temporary()
+            && self.chosen_names.len() < CHOSEN_NAMES_MAX
+            && !["SYSTEM.", "AMQ."]
+                .iter()
+                .any(|it| name.as_str().starts_with(it))
+        {
+            Arc::make_mut(&mut self.chosen_names).insert(name.clone());
+        }
         if name.as_str() == FALLBACK_QUEUE {
             self.owners.set_fallback(definition.base.id);
         }
@@ -219,6 +230,9 @@ impl Catalog {
         {
             self.managed = self.managed.saturating_sub(1);
         }
+        if self.chosen_names.contains(name) {
+            Arc::make_mut(&mut self.chosen_names).remove(name);
+        }
         if self.long_names.contains(name) {
             Arc::make_mut(&mut self.long_names).remove(name);
         }
@@ -245,6 +259,9 @@ impl Catalog {
         let definition = &mut self.dynamic.get_mut(&known.id)?.definition;
         definition.base.name = name.clone();
         Arc::make_mut(&mut self.long_names).replace(name.clone());
+        if self.chosen_names.contains(name) {
+            Arc::make_mut(&mut self.chosen_names).replace(name.clone());
+        }
         let definition = definition.clone();
         self.set_queue(name, Some(Queue::Local(definition.clone())));
         Some(definition)

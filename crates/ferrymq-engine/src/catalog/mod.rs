@@ -62,6 +62,8 @@ pub(crate) struct Catalog {
     owners: Owners,
     /// The names of dynamic queues whose MQ names may also stand for other names.
     long_names: Arc<std::collections::BTreeSet<QueueName>>,
+    /// The names that applications chose for permanent dynamic queues, up to a limit.
+    chosen_names: Arc<std::collections::BTreeSet<QueueName>>,
     off_queues: OffQueues,
 }
 
@@ -94,6 +96,7 @@ impl Catalog {
             managed_max: MANAGED_QUEUES_MAX,
             owners: Owners::default(),
             long_names: Arc::default(),
+            chosen_names: Arc::default(),
         }
     }
 
@@ -103,6 +106,10 @@ impl Catalog {
 
     pub(crate) const fn long_names(&self) -> &Arc<std::collections::BTreeSet<QueueName>> {
         &self.long_names
+    }
+
+    pub(crate) const fn chosen_names(&self) -> &Arc<std::collections::BTreeSet<QueueName>> {
+        &self.chosen_names
     }
 
     pub(crate) const fn limits(&self) -> &Limits {

@@ -226,6 +226,12 @@ impl Engine {
         self.catalog.long_names()
     }
 
+    /// Up to 500 names that applications chose for permanent dynamic queues. A change leaves clones of the `Arc` as they are.
+    #[must_use]
+    pub const fn chosen_dynamic_names(&self) -> &Arc<std::collections::BTreeSet<QueueName>> {
+        self.catalog.chosen_names()
+    }
+
     /// The newest command version whose fields are stored.
     #[must_use]
     pub const fn command_version(&self) -> u32 {

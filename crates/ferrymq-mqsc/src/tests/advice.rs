@@ -27,8 +27,8 @@ fn a_broad_profile_on_a_queue_of_others_messages_is_reported_until_its_remedy_ru
             let mut bench = Bench::new();
             let start = format!(
                 "{};{};DEF QL(A.OLD);DEF QL(A.PLAIN)",
-                grant(profile, "GET,INQ"),
-                grant("SYSTEM.**", "NONE")
+                grant("SYSTEM.**", "NONE"),
+                grant(profile, "GET,INQ")
             );
             let mut warnings = Vec::new();
             for command in start.split(';').chain(script.split(';')) {
@@ -96,7 +96,10 @@ fn a_similar_queue_differs_in_case_or_by_one_typing_error() {
     for name in ["INVOICES", "BILL", "Bills", "Q1", "order-events", "SECRET"] {
         bench.must(&format!("DEF QL('{name}')"));
     }
+    let dynamic = [QueueName::new("pay-slips").unwrap()].into();
     for (given, expected) in [
+        ("Pay-Slip", "pay-slips"),
+        ("pay-slips", ""),
         ("invoices", "INVOICES"),
         ("INVOICE", "INVOICES"),
         ("invocies", "INVOICES"),
@@ -109,9 +112,79 @@ fn a_similar_queue_differs_in_case_or_by_one_typing_error() {
         ("BILL", ""),
         ("secret", ""),
     ] {
-        let found = similar_queue(bench.qm1(), &QueueName::new(given).unwrap(), |it| {
-            it.as_str() != "SECRET"
-        });
+        let found = similar_queue(
+            bench.qm1(),
+            &dynamic,
+            &QueueName::new(given).unwrap(),
+            |it| it.as_str() != "SECRET",
+        );
         assert_eq!(found.map_or("", QueueName::as_str), expected, "{given}");
+    }
+}
+
+#[test]
+fn a_change_of_authority_records_warns_of_the_queues_that_it_opens() {
+    let mut bench = Bench::new();
+    bench.must("DEF QL(BANK) USAGE(XMITQ)");
+    bench.must(&grant("SYSTEM.**", "NONE"));
+    for (command, count) in [
+        (grant("**", "INQ"), 0),
+        (grant("**", "GET"), 1),
+        (grant("ORDERS.**", "GET"), 0),
+        (grant("B*", "GET").replace("Apps", "Movers"), 0),
+        (grant("BANK", "NONE"), 0),
+        (
+            "DELETE AUTHREC PROFILE(BANK) OBJTYPE(QUEUE) GROUP('Apps')".to_owned(),
+            1,
+        ),
+        ("ALTER QMGR AUTHREC(DISABLED)".to_owned(), 0),
+        ("ALTER QMGR AUTHREC(ENABLED)".to_owned(), 1),
+    ] {
+        bench.must(&command);
+        let warnings = exposed_by(bench.qm1(), &parse(&command).unwrap().action().unwrap());
+        assert_eq!(warnings.len(), count, "{command}: {warnings:?}");
+        assert!(
+            warnings
+                .iter()
+                .all(|it| it.contains("GET on the transmission queue BANK;"))
+        );
+    }
+    let before = bench.qm1().clone();
+    for number in 0..12 {
+        bench.must(&format!("DEF QL(X{number}) USAGE(XMITQ)"));
+    }
+    let warnings = crate::newly_exposed(&before, bench.qm1());
+    assert!(warnings[0].contains("queue X0;"), "{warnings:?}");
+    assert_eq!(
+        warnings[10..],
+        ["and 2 more; `ferrymq config check` lists all"]
+    );
+}
+
+#[test]
+fn the_warning_for_an_object_that_refuses_callers_begins_with_that() {
+    for (command, start) in [
+        (
+            "DEF AUTHINFO(A) AUTHTYPE(IDPWLDAP) CONNAME(H)",
+            "CONNAME refuses the connections",
+        ),
+        (
+            "DEF AUTHINFO(A) AUTHTYPE(IDPWOS) AUTHENMD(PAM)",
+            "AUTHENMD refuses the connections",
+        ),
+        (
+            "DEF AUTHINFO(A) AUTHTYPE(OCSP) OCSPURL(U)",
+            "OCSPURL refuses the connections",
+        ),
+        (
+            "SET POLICY(Q) SIGNALG(SHA256) SIGNER('CN=a')",
+            "POLICY closes its queue",
+        ),
+    ] {
+        let lines = Bench::new().must(command).lines;
+        assert!(
+            lines[1].starts_with(&format!("FMQ8029W: {start}")),
+            "{lines:?}"
+        );
     }
 }

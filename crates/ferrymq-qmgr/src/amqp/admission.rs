@@ -195,7 +195,8 @@ impl Gate {
             })
     }
 
-    /// Refuses a virtual host that, but for its case, names another queue manager than the `chosen` one. A machine `qm1` may host QM1.
+    /// Refuses a virtual host that, but for its case, names a uniform cluster, or another queue manager than the `chosen` one.
+    /// A machine `qm1` may host QM1.
     pub(super) fn check_case(
         &self,
         request: &OpenRequest,
@@ -204,13 +205,30 @@ impl Gate {
         let given = request.hostname.as_deref().unwrap_or_default();
         let is_meant = |name: &QueueManagerName| name.as_str().eq_ignore_ascii_case(given);
         let definitions = self.replication.host().metadata().definitions();
-        if chosen.is_some_and(|it| is_meant(&it.attributes.name))
-            || !definitions.queue_managers.keys().any(is_meant)
-        {
+        let (kind, is_miscased) = if let Some(group) = given.strip_prefix('*') {
+            let clusters = || {
+                definitions
+                    .queue_managers
+                    .values()
+                    .filter_map(|it| it.attributes.uniform_cluster())
+            };
+            let is_near = clusters().any(|it| it.as_str().eq_ignore_ascii_case(group));
+            (
+                "uniform cluster",
+                is_near && clusters().all(|it| it.as_str() != group),
+            )
+        } else {
+            let is_chosen = chosen.is_some_and(|it| is_meant(&it.attributes.name));
+            (
+                "queue manager",
+                !is_chosen && definitions.queue_managers.keys().any(is_meant),
+            )
+        };
+        if !is_miscased {
             return Ok(());
         }
         let text = format!(
-            "virtual host {given} differs only in case from the name of a queue manager; give the exact name in amqp.vhost"
+            "virtual host {given} differs only in case from the name of a {kind}; give the exact name in amqp.vhost"
         );
         Err(Error::from_reason(ReasonCode::Q_MGR_NAME_ERROR, &text))
     }

@@ -121,8 +121,14 @@ impl Caller {
                 .into_iter()
                 .any(|it| asker.could_open(self.queue_manager(), &queue, &[it]))
         };
-        ferrymq_mqsc::similar_queue(&self.definitions(), &QueueName::new(&name).ok()?, may_know)
-            .cloned()
+        let dynamic = self.queue_manager().dynamic_names().chosen();
+        ferrymq_mqsc::similar_queue(
+            &self.definitions(),
+            &dynamic,
+            &QueueName::new(&name).ok()?,
+            may_know,
+        )
+        .cloned()
     }
 
     /// Looks up one of the user's units of work.

@@ -34,9 +34,10 @@ impl Executor<'_> {
             self.asker
                 .is_none_or(|asker| asker.sees(&self.local.handle, queue))
         };
+        let dynamic = self.local.handle.dynamic_names().chosen();
         if answer.reason == ReasonCode::UNKNOWN_OBJECT_NAME
             && let Some(queue) = queue
-            && let Some(similar) = similar_queue(&self.objects(), &queue, may_know)
+            && let Some(similar) = similar_queue(&self.objects(), &dynamic, &queue, may_know)
         {
             answer
                 .lines

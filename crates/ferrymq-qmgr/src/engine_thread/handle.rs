@@ -16,7 +16,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::adoption::NewDefinitions;
-use super::long_names::LongNames;
+use super::dynamic_names::DynamicNames;
 use crate::answers::{Answers, CallTag, Kind};
 use crate::authority_cache::Authorities;
 use crate::clock::Clock;
@@ -128,7 +128,7 @@ struct Shared {
     callers: Arc<()>,
     started: Timestamp,
     authorities: Authorities,
-    long_names: LongNames,
+    dynamic_names: DynamicNames,
     homes: LocalHomes,
     /// Cancelled when the thread has ended and has let go of its store.
     ended: CancellationToken,
@@ -205,7 +205,7 @@ impl QueueManagerHandle {
                 callers: Arc::default(),
                 started: clock.now(),
                 authorities: Authorities::default(),
-                long_names: LongNames::default(),
+                dynamic_names: DynamicNames::default(),
                 homes: LocalHomes::default(),
                 ended: CancellationToken::new(),
             }),
@@ -237,8 +237,8 @@ impl QueueManagerHandle {
         &self.shared.authorities
     }
 
-    pub(crate) fn long_names(&self) -> &LongNames {
-        &self.shared.long_names
+    pub(crate) fn dynamic_names(&self) -> &DynamicNames {
+        &self.shared.dynamic_names
     }
 
     pub(crate) fn homes(&self) -> &LocalHomes {

@@ -448,7 +448,7 @@ impl Explanation<'_> {
             } else {
                 words(wanted)
             };
-            let basis = asker.basis(&objects, kind, &handle.long_names().stored(kind, &name));
+            let basis = asker.basis(&objects, kind, &handle.dynamic_names().stored(kind, &name));
             return self.pass(
                 "AUTHREC",
                 format!("{asked} for {} '{name}': {basis}", kind.type_word()),

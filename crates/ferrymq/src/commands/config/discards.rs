@@ -1,6 +1,6 @@
-//! Warns of the messages that a plan would discard with the managed queues of subscriptions.
+//! Warns of the messages that a plan would discard with the managed queues of subscriptions, and of those that it would expose.
 
-use ferrymq_mqsc::{Change, Command, Rehearsal, deleted_managed_queues};
+use ferrymq_mqsc::{Change, Command, Rehearsal, deleted_managed_queues, newly_exposed};
 
 use crate::commands::sugar::attribute;
 use crate::failure::Failure;
@@ -17,6 +17,9 @@ pub(super) async fn warn(
     for statement in changes.iter().flat_map(Change::statements) {
         // A command that is refused discards nothing.
         drop(after.make_true(&statement));
+    }
+    for exposure in newly_exposed(before.queue_manager(), after.queue_manager()) {
+        invocation.output.remark(&format!("warning: {exposure}"));
     }
     for name in deleted_managed_queues(before.queue_manager(), after.queue_manager()) {
         let Some(queue) = shown(connected, ("SUB", &name), "DEST").await? else {

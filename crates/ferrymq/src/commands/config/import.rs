@@ -4,7 +4,9 @@ use std::collections::VecDeque;
 use std::path::Path;
 
 use ferrymq_conversion::text_file::Syntax;
-use ferrymq_mqsc::{Product, Rehearsal, Statement, Translated, Verdict, read_script, translate};
+use ferrymq_mqsc::{
+    Product, Rehearsal, Statement, Translated, Verdict, newly_exposed, read_script, translate,
+};
 use serde::Serialize;
 
 use super::runner::Runner;
@@ -62,6 +64,7 @@ pub(super) async fn run(
         definitions = found;
         target = Some((connected, version));
     }
+    let original = definitions.clone();
     let is_text = invocation.output.is_text();
     let (mut lines, mut statements) = (Vec::new(), VecDeque::new());
     for step in steps(from, &text, &definitions)? {
@@ -107,6 +110,9 @@ pub(super) async fn run(
                 invocation.output.line(&format!("{:21}{difference}", ""))?;
             }
         }
+    }
+    for exposure in newly_exposed(original.queue_manager(), definitions.queue_manager()) {
+        invocation.output.remark(&format!("warning: {exposure}"));
     }
     finish(
         invocation,
