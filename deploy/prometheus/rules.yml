@@ -30,11 +30,22 @@ groups:
   - name: ferrymq-messaging
     rules:
       - alert: FerryMQQueueNearFull
-        expr: ferrymq_queue_depth > 0.8 * ferrymq_queue_max_depth
+        expr: ferrymq_queue_depth > 0.8 * ferrymq_queue_max_depth or ferrymq_subscription_fill_ratio > 0.8
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.queue }} at {{ $labels.qmgr }} is over 80% full. Check its consumers or raise MAXDEPTH."
+          summary: "{{ with $labels.subscription }}Subscription {{ . }}{{ else }}{{ $labels.queue }}{{ end }} at {{ $labels.qmgr }} is over 80% full. Check its consumers or raise MAXDEPTH."
+
+      # A consumer that polls keeps no handle. Dead letters and held channels have their own alerts.
+      - alert: FerryMQBacklogWithoutConsumer
+        expr: >-
+          (ferrymq_queue_oldest_message_age_seconds > 900 and ferrymq_queue_input_handles == 0 unless increase(ferrymq_queue_get_total[5m]) > 0
+          unless on (job, qmgr, queue) (label_replace(ferrymq_dlq_depth, "queue", "$1", "dlq", "(.+)") or ferrymq_transmission_held))
+          or (ferrymq_subscription_oldest_message_age_seconds > 900 and ferrymq_subscription_input_handles == 0)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.subscription }}Subscription {{ . }}{{ else }}{{ $labels.queue }}{{ end }} at {{ $labels.qmgr }} has messages older than 15 minutes and no consumer. Start its application."
 
       # The range bridges the connection attempts between two retries.
       - alert: FerryMQChannelDown
@@ -58,6 +69,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.channel }} at {{ $labels.qmgr }} has an unconfirmed batch and makes no progress. Check its partner."
+
+      - alert: FerryMQXaBranchInDoubt
+        expr: ferrymq_xa_oldest_branch_age_seconds > 600 or ferrymq_xa_branches{state="heuristic"} > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.qmgr }} has an XA branch that its transaction manager has not finished. Run ferrymq xa list."
 
       - alert: FerryMQMessagesUnaccounted
         expr: ferrymq_conservation_imbalance != 0
@@ -138,6 +155,34 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.node }} has less than 2 GiB free. Drain its queues or add space."
+
+      - alert: FerryMQSlowCommits
+        expr: histogram_quantile(0.99, sum by (job, qmgr, le) (rate(ferrymq_commit_seconds_bucket[5m]))) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Over 1% of the commits of {{ $labels.qmgr }} take more than 500 ms. Check its disks and network."
+
+      - alert: FerryMQSignInsRefused
+        expr: increase(ferrymq_sign_ins_refused_total[5m]) > 20
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node }} refused over 20 {{ $labels.interface }} sign-ins in five minutes. Run ferrymq log audit."
+
+      # Remove "> 0" to include queue managers that were never backed up.
+      - alert: FerryMQBackupOverdue
+        expr: time() - max by (job, qmgr) (ferrymq_last_backup_timestamp_seconds > 0) > 26 * 3600
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The last backup of {{ $labels.qmgr }} is over 26 hours old. Check the job that makes it."
+
+      - alert: FerryMQUpgradeUnconfirmed
+        expr: max by (job) (ferrymq_upgrade_unconfirmed) == 1
+        for: 3d
+        labels: {severity: warning}
+        annotations:
+          summary: "The upgrade of {{ $labels.job }} has been unconfirmed for three days. Run ferrymq cluster upgrade."
 
       - alert: FerryMQMemoryLow
         expr: ferrymq_memory_used_bytes > 0.6 * ferrymq_memory_limit_bytes

@@ -317,3 +317,94 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, node: "node1"}
             exp_annotations: {summary: "node1 has refused puts for lack of memory. Drain its queues or raise the limit."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ferrymq_queue_oldest_message_age_seconds{qmgr="QM1",queue="IDLE"}', values: 0+60x30}
+      - {series: 'ferrymq_queue_input_handles{qmgr="QM1",queue="IDLE"}', values: 0x30}
+      - {series: 'ferrymq_queue_oldest_message_age_seconds{qmgr="QM1",queue="SERVED"}', values: 0+60x30}
+      - {series: 'ferrymq_queue_input_handles{qmgr="QM1",queue="SERVED"}', values: 1x30}
+      - {series: 'ferrymq_queue_oldest_message_age_seconds{qmgr="QM1",queue="DLQ"}', values: 0+60x30}
+      - {series: 'ferrymq_queue_input_handles{qmgr="QM1",queue="DLQ"}', values: 0x30}
+      - {series: 'ferrymq_queue_oldest_message_age_seconds{qmgr="QM1",queue="QM2"}', values: 0+60x30}
+      - {series: 'ferrymq_queue_input_handles{qmgr="QM1",queue="QM2"}', values: 0x30}
+      - {series: 'ferrymq_subscription_oldest_message_age_seconds{qmgr="QM1",subscription="archive"}', values: 0+60x30}
+      - {series: 'ferrymq_subscription_input_handles{qmgr="QM1",subscription="archive"}', values: 0x30}
+      - {series: 'ferrymq_subscription_oldest_message_age_seconds{qmgr="QM1",subscription="live"}', values: 0+60x30}
+      - {series: 'ferrymq_subscription_input_handles{qmgr="QM1",subscription="live"}', values: 1x30}
+      - {series: 'ferrymq_queue_oldest_message_age_seconds{qmgr="QM1",queue="POLLED"}', values: 0+60x30}
+      - {series: 'ferrymq_queue_input_handles{qmgr="QM1",queue="POLLED"}', values: 0x30}
+      - {series: 'ferrymq_queue_get_total{qmgr="QM1",queue="POLLED"}', values: 0+1x30}
+      - {series: 'ferrymq_dlq_depth{qmgr="QM1",dlq="DLQ",usage="dlq"}', values: 1x30}
+      - {series: 'ferrymq_transmission_held{qmgr="QM1",queue="QM2",cause="STOP"}', values: 1x30}
+      - {series: 'ferrymq_subscription_fill_ratio{qmgr="QM1",subscription="archive"}', values: 0.8x9 0.9x20}
+    alert_rule_test:
+      - {alertname: FerryMQBacklogWithoutConsumer, eval_time: 20m, exp_alerts: []}
+      - alertname: FerryMQBacklogWithoutConsumer
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: {severity: warning, qmgr: QM1, queue: IDLE}
+            exp_annotations: {summary: "IDLE at QM1 has messages older than 15 minutes and no consumer. Start its application."}
+          - exp_labels: {severity: warning, qmgr: QM1, subscription: archive}
+            exp_annotations: {summary: "Subscription archive at QM1 has messages older than 15 minutes and no consumer. Start its application."}
+      - {alertname: FerryMQQueueNearFull, eval_time: 11m, exp_alerts: []}
+      - alertname: FerryMQQueueNearFull
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, qmgr: QM1, subscription: archive}
+            exp_annotations: {summary: "Subscription archive at QM1 is over 80% full. Check its consumers or raise MAXDEPTH."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ferrymq_commit_seconds_bucket{qmgr="QM1",le="0.5"}', values: 0+100x20 2090+90x20}
+      - {series: 'ferrymq_commit_seconds_bucket{qmgr="QM1",le="1.0"}', values: 0+100x41}
+      - {series: 'ferrymq_commit_seconds_bucket{qmgr="QM1",le="+Inf"}', values: 0+100x41}
+      - {series: 'ferrymq_sign_ins_refused_total{node="node1",interface="rest"}', values: 0+1x9 50x9}
+    alert_rule_test:
+      - {alertname: FerryMQSlowCommits, eval_time: 25m, exp_alerts: []}
+      - alertname: FerryMQSlowCommits
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {severity: warning, qmgr: QM1}
+            exp_annotations: {summary: "Over 1% of the commits of QM1 take more than 500 ms. Check its disks and network."}
+      - {alertname: FerryMQSignInsRefused, eval_time: 9m, exp_alerts: []}
+      - alertname: FerryMQSignInsRefused
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, node: node1, interface: rest}
+            exp_annotations: {summary: "node1 refused over 20 rest sign-ins in five minutes. Run ferrymq log audit."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ferrymq_last_backup_timestamp_seconds{node="node1",qmgr="QM1"}', values: 60x1700}
+      - {series: 'ferrymq_last_backup_timestamp_seconds{node="node2",qmgr="QM1"}', values: 3600x1700}
+      - {series: 'ferrymq_last_backup_timestamp_seconds{node="node2",qmgr="QM2"}', values: 0x1700}
+    alert_rule_test:
+      - {alertname: FerryMQBackupOverdue, eval_time: 27h, exp_alerts: []}
+      - alertname: FerryMQBackupOverdue
+        eval_time: 28h
+        exp_alerts:
+          - exp_labels: {severity: warning, qmgr: QM1}
+            exp_annotations: {summary: "The last backup of QM1 is over 26 hours old. Check the job that makes it."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ferrymq_xa_oldest_branch_age_seconds{qmgr="QM1"}', values: 0+60x20}
+      - {series: 'ferrymq_xa_branches{qmgr="QM2",state="prepared"}', values: 5x20}
+      - {series: 'ferrymq_xa_branches{qmgr="QM2",state="heuristic"}', values: 0x10 1x9}
+      - {series: 'ferrymq_upgrade_unconfirmed{job="mq"}', values: 1x4400}
+    alert_rule_test:
+      - {alertname: FerryMQXaBranchInDoubt, eval_time: 10m, exp_alerts: []}
+      - alertname: FerryMQXaBranchInDoubt
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: critical, qmgr: QM1}
+            exp_annotations: {summary: "QM1 has an XA branch that its transaction manager has not finished. Run ferrymq xa list."}
+          - exp_labels: {severity: critical, qmgr: QM2, state: heuristic}
+            exp_annotations: {summary: "QM2 has an XA branch that its transaction manager has not finished. Run ferrymq xa list."}
+      - {alertname: FerryMQUpgradeUnconfirmed, eval_time: 71h, exp_alerts: []}
+      - alertname: FerryMQUpgradeUnconfirmed
+        eval_time: 72h
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mq}
+            exp_annotations: {summary: "The upgrade of mq has been unconfirmed for three days. Run ferrymq cluster upgrade."}

@@ -67,6 +67,11 @@ impl Client {
             .max_decoding_message_size(RESPONSE_BYTES_MAX)
     }
 
+    pub(crate) async fn releases(&self) -> Result<pb::ListReleasesResponse> {
+        let mut client = pb::diagnostics_client::DiagnosticsClient::new(self.0.clone());
+        call(client.list_releases(pb::ListReleasesRequest {})).await
+    }
+
     pub(crate) fn auth(&self) -> pb::auth_client::AuthClient<Routes> {
         pb::auth_client::AuthClient::new(self.0.clone())
     }

@@ -1,5 +1,6 @@
 //! Who is part of the cluster.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ferrymq_proto::admin_v1::{
@@ -9,7 +10,8 @@ use ferrymq_proto::admin_v1::{
 
 use crate::connect::call;
 use crate::schema::admin::v1::CreateClusterBackupRequest;
-use crate::{Client, ClientError};
+use crate::schema::admin::v1::{GetLogLevelRequest, ListReleasesRequest, SetLogLevelRequest};
+use crate::{CallError, Client, ClientError, ReasonCode};
 
 /// A backup of all queue managers at one consistent cut.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -103,6 +105,40 @@ impl Cluster<'_> {
         })
     }
 
+    /// The release of each node that is up, by node id. Empty if the connected node is older than 0.3.0.
+    ///
+    /// # Errors
+    /// [`ClientError::Refused`], such as 2035.
+    pub async fn releases(&self) -> Result<BTreeMap<u64, String>, ClientError> {
+        let request = ListReleasesRequest {};
+        let answer = call!(self.client, diagnostics.list_releases(request), or_default)?;
+        Ok(answer.releases.into_iter().collect())
+    }
+
+    /// The name and the log level of `node`, or of the connected node if that is empty.
+    ///
+    /// # Errors
+    /// [`ClientError::Refused`], such as 2035, 3008 for an unknown node, or 9015 for one of an older release.
+    pub async fn log_level(&self, node: &str) -> Result<(String, String), ClientError> {
+        let request = GetLogLevelRequest {
+            node: node.to_owned(),
+        };
+        let answer = call!(self.client, diagnostics.get_log_level(request), or_default)?;
+        Ok((answering_node(answer.node)?, answer.level))
+    }
+
+    /// Sets the log level of a node until it restarts or receives SIGHUP, and returns the node's name.
+    ///
+    /// # Errors
+    /// As [`Cluster::log_level`], and 3008 unless `level` is `error`, `warn`, `info`, `debug` or `trace`.
+    pub async fn set_log_level(&self, node: &str, level: &str) -> Result<String, ClientError> {
+        let request = SetLogLevelRequest {
+            node: node.to_owned(),
+            level: level.to_owned(),
+        };
+        answering_node(call!(self.client, diagnostics.set_log_level(request), or_default)?.node)
+    }
+
     /// Has the node make a snapshot of its definitions, and returns the last log entry that is in it.
     ///
     /// # Errors
@@ -111,4 +147,14 @@ impl Cluster<'_> {
         let request = CreateSnapshotRequest {};
         Ok(call!(self.client, membership.create_snapshot(request))?.index)
     }
+}
+
+/// The name is empty if the connected node lacks the call.
+fn answering_node(name: String) -> Result<String, ClientError> {
+    if !name.is_empty() {
+        return Ok(name);
+    }
+    let mut error = CallError::new(ReasonCode::NODES_TOO_OLD, None, None);
+    "the connected node runs an older release, which reads log.level only at its start; connect to an upgraded one".clone_into(&mut error.text);
+    Err(ClientError::Refused(error))
 }

@@ -21,6 +21,7 @@ use ferrymq_types::{ChannelName, MESSAGE_LENGTH_MAX};
 
 use crate::error::is_unknown_call;
 use crate::schema::admin::v1::cluster_client::ClusterClient;
+use crate::schema::admin::v1::diagnostics_client::DiagnosticsClient;
 use crate::schema::admin::v1::dlq_client::DlqClient;
 use crate::schema::admin::v1::plans_client::PlansClient;
 use crate::schema::admin::v1::upgrades_client::UpgradesClient;
@@ -331,6 +332,10 @@ impl Client {
 
     pub(crate) fn membership(&self) -> ClusterClient<Service> {
         ClusterClient::new(self.service())
+    }
+
+    pub(crate) fn diagnostics(&self) -> DiagnosticsClient<Service> {
+        DiagnosticsClient::new(self.service())
     }
 
     pub(crate) fn plans(&self) -> PlansClient<Service> {

@@ -195,6 +195,7 @@ impl<D: Disk> Journal<D> {
                 guard_interval: options.guard_interval,
                 state: Mutex::new(State {
                     appended: found.last,
+                    sync_times: crate::Latencies::default(),
                     durable: found.block.guard.acknowledged,
                     dirty: Vec::new(),
                     failed: None,

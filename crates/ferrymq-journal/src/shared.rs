@@ -15,6 +15,7 @@ use crate::{
     disk::{Disk, DiskFile},
     guard::{self, Block, Named},
     inspect::Live,
+    latencies::Latencies,
     segment,
 };
 
@@ -40,6 +41,7 @@ pub(crate) struct State<F> {
     pub(crate) live: Vec<Live>,
     /// Copies that are being made: no segment is recycled meanwhile.
     pub(crate) copies: u32,
+    pub(crate) sync_times: Latencies,
 }
 
 impl<F> State<F> {
@@ -102,12 +104,15 @@ impl<D: Disk> Shared<D> {
         };
         if !files.is_empty() {
             crash_point("journal.before_sync");
+            let began = Instant::now();
             for file in files {
                 let synced = fault_point("journal.sync").and_then(|()| file.sync());
                 synced.map_err(|e| {
                     self.fail(StoreError::io("sync a segment of", self.disk.path(""), e))
                 })?;
             }
+            let took = began.elapsed();
+            lock(&self.state).sync_times.record(took);
             crash_point("journal.after_sync");
         }
         let durable = {
@@ -182,6 +187,14 @@ impl<D: Disk> Shared<D> {
 /// Makes records of a [`crate::Journal`] durable. One call syncs for all that wait.
 #[derive(Debug)]
 pub struct JournalSync<D: Disk>(pub(crate) Arc<Shared<D>>);
+
+impl<D: Disk> JournalSync<D> {
+    /// How long the syncs of records have taken since the journal was opened.
+    #[must_use]
+    pub fn sync_times(&self) -> Latencies {
+        lock(&self.0.state).sync_times
+    }
+}
 
 impl<D: Disk> Clone for JournalSync<D> {
     fn clone(&self) -> Self {

@@ -8,6 +8,7 @@ use ferrymq_types::Timestamp;
 
 use crate::display::{Found, text, word};
 use crate::display_table::{Shown, of_spec, plain};
+use crate::holds::Diagnosis;
 use crate::statement::Pattern;
 use crate::status::{ChannelState, RuntimeStatus};
 
@@ -21,9 +22,9 @@ const QUEUE_ATTRIBUTES: [&str; 12] = [
 const QUEUE_PLACE: [&str; 5] = ["CLUSDATE", "CLUSQMGR", "CLUSQT", "CLUSTIME", "QMID"];
 
 /// What of a member is no attribute of its channel.
-const MEMBER: [&str; 11] = [
+const MEMBER: [&str; 12] = [
     "CHANNEL", "CLUSDATE", "CLUSQMGR", "CLUSTER", "CLUSTIME", "DEFTYPE", "QMID", "QMTYPE",
-    "STATUS", "SUSPEND", "XMITQ",
+    "STATUS", "SUSPEND", "VERSION", "XMITQ",
 ];
 
 fn one_of(words: &[&'static str], word: &str) -> Option<Shown> {
@@ -107,14 +108,22 @@ pub(crate) fn members(
     queue_manager: &QueueManager,
     name: &Pattern,
     status: &RuntimeStatus,
+    diagnosis: &Diagnosis,
 ) -> Vec<Found> {
     let all = queue_manager.clusters.members.iter();
     all.filter(|m| name.matches(m.queue_manager.as_str()))
-        .map(|m| member(m, status))
+        .map(|m| member(m, status, diagnosis))
         .collect()
 }
 
-fn member(member: &ClusterMember, status: &RuntimeStatus) -> Found {
+/// Two digits each of version, release, modification and fix, as in IBM MQ and `RVERSION`.
+fn version(release: &str) -> String {
+    let parts = release.split(['.', '-', '+']).take(3).chain(["0"]);
+    Vec::from_iter(parts.map(|part| format!("{part:0>2}"))).concat()
+}
+
+fn member(member: &ClusterMember, status: &RuntimeStatus, diagnosis: &Diagnosis) -> Found {
+    let release = diagnosis.releases.get(&member.queue_manager);
     let name = member.channel_name();
     let state = status
         .channels
@@ -144,6 +153,10 @@ fn member(member: &ClusterMember, status: &RuntimeStatus) -> Found {
         (
             "SUSPEND",
             word(if member.is_suspended { "YES" } else { "NO" }),
+        ),
+        (
+            "VERSION",
+            text(&release.map(|it| version(it)).unwrap_or_default()),
         ),
         ("XMITQ", text(transmission_queue)),
     ]);

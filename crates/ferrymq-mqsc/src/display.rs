@@ -78,7 +78,7 @@ pub fn display_diagnosed(
             found
         }
         DisplayNoun::ClusterQueueManager => {
-            cluster_display::members(queue_manager, &display.name, status)
+            cluster_display::members(queue_manager, &display.name, status, diagnosis)
         }
         DisplayNoun::Channel { kind } => {
             let of_clients = queue_manager.kept.values().filter(|o| {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ferrymq_objects::AttributeValue;
-use ferrymq_types::{ChannelName, MessageId, QueueName, ReasonCode};
+use ferrymq_types::{ChannelName, MessageId, QueueManagerName, QueueName, ReasonCode};
 
 use crate::display_table::{number, status_rows, text, word};
 use crate::status::ChannelStatus;
@@ -81,7 +81,7 @@ impl Hold {
     }
 }
 
-/// The holds and channel errors of a queue manager.
+/// The holds and channel errors of a queue manager, and the releases of its partners.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 #[non_exhaustive]
 pub struct Diagnosis {
@@ -91,6 +91,8 @@ pub struct Diagnosis {
     pub queues: BTreeMap<QueueName, Hold>,
     /// `LASTERR`, by channel and `CONNAME`.
     pub last_errors: BTreeMap<(ChannelName, String), String>,
+    /// For `VERSION` of `CLUSQMGR`: the release that runs each queue manager, such as `0.3.0`.
+    pub releases: BTreeMap<QueueManagerName, String>,
 }
 
 pub(crate) const LAST_ERROR: &str = "LASTERR";

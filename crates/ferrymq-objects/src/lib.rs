@@ -90,7 +90,7 @@ pub use queue_manager::attributes::{
 pub use queue_manager::system_objects::{
     CHANNEL_EVENT_QUEUE, CHANNEL_INITIATION_QUEUE, DEFAULT_INITIATION_QUEUE,
     PERFORMANCE_EVENT_QUEUE, QUEUE_MANAGER_EVENT_QUEUE, RETAINED_QUEUE, STATISTICS_QUEUE,
-    SYSTEM_DEAD_LETTER_QUEUE,
+    SYSTEM_DEAD_LETTER_QUEUE, SYSTEM_QUEUES_OF_APPLICATIONS,
 };
 pub use queue_manager::{ObjectMap, QueueManager, QueueManagerAttributes, changed_keys};
 pub use redelivery::pattern::{PatternError, RedeliveryPattern};

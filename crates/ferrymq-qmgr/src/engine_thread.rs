@@ -6,6 +6,7 @@
 mod admission;
 mod adoption;
 mod background;
+mod batch_timer;
 mod browse_pages;
 mod commit;
 mod condition;

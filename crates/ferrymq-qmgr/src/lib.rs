@@ -50,6 +50,7 @@ mod planner;
 mod presence;
 mod queue_manager;
 mod queue_managers;
+mod releases;
 mod replication;
 mod run;
 mod security;

@@ -2,16 +2,15 @@
 //! that nobody can write a line of their own.
 
 mod buffer;
+mod level;
 
 use std::fmt::{self, Write as _};
 use std::io::IsTerminal as _;
 
-use ferrymq_metadata::consensus::raft_log_filter;
 use ferrymq_types::Timestamp;
 use serde_json::{Map, Value};
 use tracing::field::{Field, Visit};
 use tracing::{Event, Level, Subscriber};
-use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::registry::LookupSpan;
@@ -19,6 +18,8 @@ use tracing_subscriber::registry::LookupSpan;
 use crate::config::{LogConfig, LogFormat};
 
 pub(crate) use buffer::{FlushOnDrop, dropped_lines, problem};
+pub use level::{LEVELS, reread_level};
+pub(crate) use level::{current_level, set_level};
 
 /// Starts logging to standard error. A second call changes nothing and says so with `false`.
 pub fn init(config: &LogConfig, node: &str) -> bool {
@@ -27,19 +28,8 @@ pub fn init(config: &LogConfig, node: &str) -> bool {
     } else {
         LogFormat::Json
     });
-    let level = config.level.as_deref().unwrap_or("info");
-    // Libraries speak only when something is wrong with them.
-    let default = format!("warn,ferrymq={level},{}", raft_log_filter());
-    let filter = EnvFilter::try_from_default_env()
-        .unwrap_or_else(|_| EnvFilter::new(default))
-        .add_directive(tracing_subscriber::filter::LevelFilter::ERROR.into())
-        // h2 warns of each answer to a ping that the transport has inserted.
-        .add_directive(
-            "h2::proto::ping_pong=error"
-                .parse()
-                .expect("a valid directive"),
-        );
-    tracing_subscriber::fmt()
+    let (level, filter) = level::configured(config);
+    let subscriber = tracing_subscriber::fmt()
         .with_writer(|| buffer::LogWriter)
         .log_internal_errors(false)
         .with_env_filter(filter)
@@ -47,8 +37,13 @@ pub fn init(config: &LogConfig, node: &str) -> bool {
             format,
             node: node.to_owned(),
         })
-        .try_init()
-        .is_ok()
+        .with_filter_reloading();
+    let filter = subscriber.reload_handle();
+    let is_first = subscriber.try_init().is_ok();
+    if is_first {
+        level::allow_changes(level, filter);
+    }
+    is_first
 }
 
 struct Line {
@@ -187,6 +182,9 @@ fn escape(line: &mut String, text: &str) {
 
 #[cfg(test)]
 mod tests {
+    use ferrymq_metadata::consensus::raft_log_filter;
+    use tracing_subscriber::EnvFilter;
+
     use super::*;
 
     #[test]

@@ -20,6 +20,7 @@ use monitor::Observations;
 #[derive(Debug)]
 pub(crate) struct Node {
     replication: Arc<Replication>,
+    security: Arc<Security>,
     observations: Arc<Observations>,
 }
 
@@ -36,13 +37,15 @@ impl Node {
                 shutdown(),
             ));
         }
+        crate::releases::announce(host);
         tasks.spawn(host.gossip().clone().run());
         tasks.spawn(recheck::run(queue_managers.clone()));
-        tasks.spawn(security::maintain(security));
+        tasks.spawn(security::maintain(security.clone()));
         let stores = move || queue_managers.present().len();
         tasks.spawn(memory::watch(host.memory().clone(), stores, shutdown()));
         Arc::new(Self {
             replication,
+            security,
             observations: Arc::default(),
         })
     }
@@ -57,6 +60,10 @@ impl Node {
 
     pub(crate) fn replication(&self) -> &Arc<Replication> {
         &self.replication
+    }
+
+    pub(crate) fn security(&self) -> &Security {
+        &self.security
     }
 
     pub(crate) fn observations(&self) -> &Observations {

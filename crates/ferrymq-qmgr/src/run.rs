@@ -48,6 +48,7 @@ use crate::services::admin::{AdminService, Callers};
 use crate::services::balancing::BalancingService;
 use crate::services::channel::ChannelService;
 use crate::services::cluster::ClusterService;
+use crate::services::diagnostics::DiagnosticsService;
 use crate::services::discovery::DiscoveryService;
 use crate::services::dlq::DlqService;
 use crate::services::dlq::relay::RelayService;
@@ -583,6 +584,7 @@ fn peer_routes(server: &Arc<CommandServer>) -> Routes {
         .add_service(MemberService::server(server))
         .add_service(RelayService::server(admin.clone()))
         .add_service(MonitorService::server(&admin))
+        .add_service(DiagnosticsService::server(&admin))
         .add_service(ReplicationService::server(&admin))
         .add_service(PlacementService::server(&admin))
         .add_service(PlansService::server(&admin))
@@ -619,6 +621,7 @@ async fn mq_routes(
     let admin = AdminService::new(server.clone(), Callers::Administrators);
     let dlq = DlqService(admin.clone()).into_server();
     let auth = admin_v1::auth_server::AuthServer::new(AuthService(admin.clone()));
+    let diagnostics = DiagnosticsService::server(&admin);
     let monitor = MonitorService::server(&admin);
     let replicas = ReplicationService::server(&admin);
     let placement = PlacementService::server(&admin);
@@ -634,6 +637,7 @@ async fn mq_routes(
         .add_service(dlq)
         .add_service(auth)
         .add_service(monitor)
+        .add_service(diagnostics)
         .add_service(replicas)
         .add_service(placement)
         .add_service(plans)

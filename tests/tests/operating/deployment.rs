@@ -59,6 +59,7 @@ fn dashboards_and_alerts_use_metrics_that_a_node_exports() {
         . c/admin.env
         ferrymq channel stop QM2.TO.QM1 -m QM2
         ferrymq put ORDERS@QM1 held -m QM2
+        ferrymq mqsc -m QM2 -e "DEFINE SUB(ARCHIVE) TOPICSTR('news') DESTCLAS(MANAGED)"
         eventually 'curl -f $url -o scrape && grep "^ferrymq_transmission_held.*QM2.TO.QM1.*STOP" scrape'
         cat scrape
     "#;

@@ -95,6 +95,7 @@ const RUNTIME_ORDER: &[&str] = &[
     "connections",
     "network",
     "host",
+    "releases",
     "store_format",
     // Security.
     "audit",

@@ -24,6 +24,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
         ("Raft term", cluster.term),
         ("Committed log index", cluster.committed_index),
     ]);
+    let releases = visit.client().releases().await?.releases;
     let rows = cluster.members.iter().map(|member| {
         let tone = match member.role.as_str() {
             "leader" => Tone::Info,
@@ -41,6 +42,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
             ui::badge(tone, &member.role) + ui::detail(&member.problem),
             member.queue_managers.join(", "),
             &member.peer_address,
+            releases.get(&member.id).map_or("unknown", String::as_str),
             (member.applied_index > 0)
                 .then(|| cluster.committed_index.saturating_sub(member.applied_index)),
             Html::from(transfer).only_if(member.role == "follower" && visit.is_administrator()),
@@ -53,6 +55,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
             "Role",
             "Queue managers",
             "Peer address",
+            "Release",
             "Entries behind",
             "Actions",
         ],

@@ -11,7 +11,7 @@ use super::ui::{self, Field, Html, Table, Tone, cells, format};
 use super::uniform::{self, Total};
 use super::{Page, Visit};
 use crate::error::Result;
-use crate::monitor::{HIGH_PERCENT, is_system};
+use crate::monitor::{HIGH_PERCENT, is_of_applications, is_system};
 
 const KINDS: [(&str, &str); 10] = [
     ("", "All types"),
@@ -84,7 +84,9 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
                 .map(move |(queue, rates)| (queue, rates, qmgr))
         })
         .filter(|(queue, ..)| {
-            (with_system || !is_system(&queue.name))
+            // Overview counts these messages, and links here.
+            let has_backlog = queue.depth > 0 && is_of_applications(&queue.name);
+            (with_system || has_backlog || !is_system(&queue.name))
                 && kind.is_none_or(|kind| kind == queue.kind)
                 && (search.is_empty()
                     || queue.name.to_ascii_uppercase().contains(&search)

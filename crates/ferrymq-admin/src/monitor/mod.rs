@@ -21,7 +21,7 @@ use crate::runtime::{Tasks, lock};
 pub(crate) use events::Events;
 pub(crate) use history::{Metric, Point};
 pub(crate) use holds::Hold;
-pub(crate) use sample::{HIGH_PERCENT, Rates, Sample, is_managed, is_system};
+pub(crate) use sample::{HIGH_PERCENT, Rates, Sample, is_managed, is_of_applications, is_system};
 
 /// The sampling interval while somebody watches.
 pub(crate) const LIVE_INTERVAL: Duration = Duration::from_secs(2);

@@ -4,6 +4,9 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Instant;
 
+use ferrymq_deadletter::fits;
+use ferrymq_objects::SYSTEM_QUEUES_OF_APPLICATIONS;
+
 use super::holds::{self, Hold};
 use crate::client::{Client, call};
 use crate::error::Result;
@@ -39,7 +42,7 @@ pub(crate) struct Sample {
     pub(crate) jobs: Vec<pb::Job>,
     /// Summed over application queues, so that a message that crosses a channel counts once.
     pub(crate) rates: Rates,
-    /// Messages on application and transmission queues.
+    /// Messages on application and transmission queues, and those of subscriptions.
     pub(crate) depth: u64,
     pub(crate) dead_letters: u64,
 }
@@ -88,7 +91,7 @@ impl Sample {
             let rates = previous
                 .map(|previous| previous.rates_until(&queue, sample.taken))
                 .unwrap_or_default();
-            let is_application = queue.kind == "local" && !is_system(&queue.name);
+            let is_application = queue.kind == "local" && is_of_applications(&queue.name);
             if is_application {
                 sample.rates.put += rates.put;
                 sample.rates.get += rates.get;
@@ -174,6 +177,15 @@ async fn subscriptions(
 /// Whether the queue belongs to a subscription.
 pub(crate) fn is_managed(name: &str) -> bool {
     name.starts_with("SYSTEM.MANAGED.")
+}
+
+/// Whether applications' messages wait on a queue of this name.
+pub(crate) fn is_of_applications(name: &str) -> bool {
+    !is_system(name)
+        || is_managed(name)
+        || SYSTEM_QUEUES_OF_APPLICATIONS
+            .iter()
+            .any(|it| fits(it, name))
 }
 
 pub(crate) fn is_system(name: &str) -> bool {

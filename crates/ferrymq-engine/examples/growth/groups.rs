@@ -14,7 +14,7 @@ const GROUPS: [(&str, &str); 10] = [
     ("Dead-letter requests", "DeadLetterRequest ::Move$ Job$"),
     (
         "Status and listings",
-        "Statistics Status Dump Account Dead Jobs Alerts Rows DynamicQueues OpenQueues Uncommitted MoveCounts",
+        "Statistics Status Dump Account Dead Jobs Alerts Rows DynamicQueues OpenQueues Uncommitted MoveCounts DurableQueues",
     ),
     (
         "Subscriptions and topics",

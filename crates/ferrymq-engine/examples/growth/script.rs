@@ -278,6 +278,7 @@ fn listings(rig: &mut Rig) {
         Request::TopicStatus,
         Request::Client(Client::Uncommitted),
         Request::Client(Client::MoveCounts),
+        Request::Client(Client::DurableQueues),
         Request::Client(Client::Topics(Box::new(TopicRequest::Strays))),
         dead(Dead::RetrySources),
         dead(Dead::Statistics),

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_types::{
-    ChannelName, MessageId, QueueManagerName, QueueName, Sequence, Timestamp, UnitOfWorkId,
-    UnitOfWorkRow,
+    ChannelName, MessageId, QueueManagerName, QueueName, Sequence, Subscriber, Timestamp,
+    UnitOfWorkId, UnitOfWorkRow,
 };
 
 use super::back_out_cause::BackOutCause;
@@ -202,6 +202,8 @@ pub enum ClientRequest {
     ArrivedAfter(Sequence, Vec<QueueName>),
     /// Count the messages that have moved to other members. Reply: [`ClientReply::MoveCounts`].
     MoveCounts,
+    /// List the managed queues of durable subscriptions. Reply: [`ClientReply::DurableQueues`].
+    DurableQueues,
     /// Count the messages in open units of work. Reply: [`ClientReply::Uncommitted`].
     Uncommitted,
     /// Fire the trigger of this sender's transmission queue if messages or batches in doubt wait there and no channel has it open.
@@ -286,6 +288,8 @@ pub enum ClientReply {
     Queues(Vec<QueueName>),
     /// The moves of each queue that has had some.
     MoveCounts(BTreeMap<QueueName, MoveCounts>),
+    /// Each queue with its subscription, whose texts are cut at 256 bytes.
+    DurableQueues(BTreeMap<QueueName, Subscriber>),
     /// The uncommitted puts and gets of each connection that has a unit of work.
     Uncommitted(BTreeMap<super::ConnectionId, (u64, u64)>),
     /// In bytes, with its headers; `None` if the message has left the queue.

@@ -109,6 +109,9 @@ impl Engine {
             Request::Client(ClientRequest::Uncommitted) => {
                 return self.query(step, id, connection, Query::Uncommitted(Pass::default()));
             }
+            Request::Client(ClientRequest::DurableQueues) => {
+                return self.query(step, id, connection, Query::DurableQueues(Pass::default()));
+            }
             Request::Client(ClientRequest::MoveCounts) => {
                 return self.query(step, id, connection, Query::MoveCounts(Pass::default()));
             }
@@ -611,6 +614,7 @@ impl Engine {
             | ClientRequest::EndBranch(..)
             | ClientRequest::Uncommitted
             | ClientRequest::MoveCounts
+            | ClientRequest::DurableQueues
             | ClientRequest::Flush(_)
             | ClientRequest::FlushPaused
             | ClientRequest::SendQueue { .. } => Err(ReasonCode::UNEXPECTED_ERROR.into()),

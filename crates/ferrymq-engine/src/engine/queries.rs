@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use ferrymq_objects::{LocalQueue, QueueManager};
 use ferrymq_types::{
-    MessageId, ObjectId, Position, QueueManagerName, QueueName, ReasonCode, Sequence, Timestamp,
-    UnitOfWorkId,
+    MessageId, ObjectId, Position, QueueManagerName, QueueName, ReasonCode, Sequence, Subscriber,
+    Timestamp, UnitOfWorkId,
 };
 
 use super::Engine;
@@ -50,6 +50,7 @@ pub(super) enum Query {
     AffectedBy(Arc<QueueManager>, Pass<Bookmark<ObjectId>, [Depths; 2]>),
     Alerts(Pass<Bookmark<ObjectId>, Vec<RaisedAlert>>),
     MoveCounts(Pass<Bookmark<ObjectId>, work::BTreeMap<QueueName, MoveCounts>>),
+    DurableQueues(Pass<Bookmark<u64>, BTreeMap<QueueName, Subscriber>>),
     Strays(Pass<Bookmark<u64>, Vec<String>>),
     Promise(QueueManagerName, PromiseDraft),
 }
@@ -162,6 +163,7 @@ impl Engine {
             Query::MoveCounts(Pass { mark, found }) => {
                 self.redistribution.counts(queues, mark, found)
             }
+            Query::DurableQueues(Pass { mark, found }) => self.topics.durable_queues(mark, found),
             Query::Strays(Pass { mark, found }) => self.topics.strays(catalog, mark, found),
             Query::Promise(_, draft) => {
                 // Only a subscription whose end is durable may be left out.
@@ -204,6 +206,7 @@ impl Engine {
             Query::MoveCounts(pass) => {
                 Reply::Client(ClientReply::MoveCounts(pass.found.into_inner()))
             }
+            Query::DurableQueues(pass) => Reply::Client(ClientReply::DurableQueues(pass.found)),
             Query::Strays(pass) => {
                 Reply::Client(ClientReply::Topics(TopicReply::Names(pass.found)))
             }

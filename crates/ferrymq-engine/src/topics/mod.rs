@@ -23,8 +23,8 @@ use std::sync::Arc;
 
 use ferrymq_objects::{QueueManager, TopicAttributes, TopicTree};
 use ferrymq_types::{
-    Home, HomeKey, ObjectId, Position, Properties, QueueManagerName, ReasonCode, Sequence,
-    SubscriptionRow, Timestamp,
+    Home, HomeKey, ObjectId, Position, Properties, QueueManagerName, QueueName, ReasonCode,
+    Sequence, Subscriber, SubscriptionRow, Timestamp,
 };
 
 use crate::api::{ConnectionId, HandleId, PublisherStatus, SubscriptionStatus, TopicStatus};
@@ -169,6 +169,29 @@ impl Topics {
             |rest| self.handles.range(rest),
             add_publisher,
         ) && self.list_retained_topics(queues, &mut page, &mut mark.retained, &mut status.retained)
+    }
+
+    /// Lists the managed queues of durable subscriptions.
+    pub(crate) fn durable_queues(
+        &self,
+        mark: &mut Bookmark<u64>,
+        found: &mut std::collections::BTreeMap<QueueName, Subscriber>,
+    ) -> bool {
+        const TEXT_BYTES_MAX: usize = 256;
+        let cut = |text: &str| {
+            text.split_at(text.floor_char_boundary(TEXT_BYTES_MAX))
+                .0
+                .to_owned()
+        };
+        let add = |_: &u64, s: &Subscription| {
+            if s.is_durable() && !s.has_ended() && is_managed(&s.destination().queue) {
+                let subscriber = Subscriber::new(cut(s.terms.topic.as_str()), cut(s.name()), true);
+                found
+                    .entry(s.destination().queue.clone())
+                    .or_insert(subscriber);
+            }
+        };
+        Page::new().visit(mark, |rest| self.subscriptions.range(rest), add)
     }
 
     /// Lists the subscriptions that need a home on this member and lack one.

@@ -131,6 +131,19 @@ impl Gossip {
         self.0.up.subscribe()
     }
 
+    /// Each node that is up now, with its value in a topic where it has at most one entry.
+    #[must_use]
+    pub fn of_each_node(&self, topic: &'static str) -> BTreeMap<u64, Option<Bytes>> {
+        let (up, entries) = self.with(|mesh| (mesh.up(), mesh.entries(topic)));
+        let mut values: BTreeMap<_, _> = entries
+            .into_values()
+            .map(|it| (it.node, it.value))
+            .collect();
+        up.into_iter()
+            .map(|node| (node, values.remove(&node)))
+            .collect()
+    }
+
     /// The gRPC service that other nodes call, for the peer listener.
     #[must_use]
     pub fn service(&self) -> GossipServiceServer<Self> {

@@ -36,6 +36,16 @@ pub const STATISTICS_QUEUE: &str = "SYSTEM.ADMIN.STATISTICS.QUEUE";
 /// Holds retained publications. Unless a command defines it, the first retained publication creates it as a dynamic queue.
 pub const RETAINED_QUEUE: &str = "SYSTEM.RETAINED.PUB.QUEUE";
 
+/// The system queues on which applications' messages wait, apart from the managed queues of subscriptions. `*` matches any characters.
+pub const SYSTEM_QUEUES_OF_APPLICATIONS: &[&str] = &[
+    "SYSTEM.CLUSTER.TRANSMIT.*",
+    SYSTEM_DEAD_LETTER_QUEUE,
+    "SYSTEM.DEFAULT.LOCAL.QUEUE",
+    "SYSTEM.FALLBACK.DEAD.LETTERS",
+    "SYSTEM.RENAMED.*",
+    "SYSTEM.*;POISON",
+];
+
 impl LocalQueue {
     /// [`RETAINED_QUEUE`] with its default limits.
     #[must_use]

@@ -11,6 +11,7 @@ mod throttle;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
@@ -46,6 +47,15 @@ pub enum Interface {
 }
 
 impl Interface {
+    /// Those on which callers sign in.
+    const OF_CALLERS: [Self; 5] = [
+        Self::Grpc,
+        Self::Rest,
+        Self::Console,
+        Self::Channel,
+        Self::Amqp,
+    ];
+
     pub(crate) const fn as_str(self) -> &'static str {
         match self {
             Self::Grpc => "grpc",
@@ -80,6 +90,7 @@ pub(crate) struct AuditLog {
     clock: Clock,
     chain: Mutex<Chain>,
     throttle: Mutex<Throttle>,
+    refused_sign_ins: [(Interface, AtomicU64); Interface::OF_CALLERS.len()],
 }
 
 impl AuditLog {
@@ -88,7 +99,15 @@ impl AuditLog {
             clock,
             chain: Mutex::new(Chain::open(directory, bytes_max)?),
             throttle: Mutex::new(Throttle::new()),
+            refused_sign_ins: Interface::OF_CALLERS.map(|it| (it, AtomicU64::new(0))),
         })
+    }
+
+    /// The refused sign-ins and connections since the start, including those that the rate limit kept out of the log.
+    pub(crate) fn refused_sign_ins(&self) -> impl Iterator<Item = (Interface, u64)> {
+        self.refused_sign_ins
+            .iter()
+            .map(|(interface, count)| (*interface, count.load(Ordering::Relaxed)))
     }
 
     /// The log as it is now, for reading without holding up writers.
@@ -208,6 +227,12 @@ impl Actor {
 
     /// Records a refusal, or only counts it if there are too many.
     pub(crate) fn refused(&self, action: Action<'_>) {
+        let mut counts = self.log.refused_sign_ins.iter();
+        if matches!(action.name, "sign-in" | "connect")
+            && let Some((_, count)) = counts.find(|(it, _)| *it == self.origin.interface)
+        {
+            count.fetch_add(1, Ordering::Relaxed);
+        }
         let is_admitted = self.log.throttle().admits_refusal(self.origin.address.ip());
         if is_admitted {
             self.record(action, "refused", SHORT_FIELD_BYTES_MAX);

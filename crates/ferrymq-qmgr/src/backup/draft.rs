@@ -9,7 +9,9 @@ use ferrymq_store::StoreError;
 use ferrymq_types::QueueManagerName;
 use tracing::{debug, info, warn};
 
-use super::{BackupError, BackupStore, Freshness, Manifest, freshness, manifest, pace};
+use super::{
+    BackupError, BackupStore, Freshness, LastBackups, Manifest, freshness, manifest, pace,
+};
 use crate::engine_thread::handle::{PinCopy, QueueManagerHandle, WriteCopy};
 use crate::replication::Replication;
 use crate::store_files;
@@ -202,8 +204,31 @@ impl Draft {
             id = "FMQ9062I", directory = %directory.display(), bytes = manifest.bytes(), files = manifest.files.len(),
             "the backup is complete"
         );
+        self.record_time(copies);
         self.is_finished = true;
         Ok(manifest)
+    }
+
+    /// A copy that may lack acknowledged changes does not count as the last backup.
+    fn record_time(&self, copies: &[Freshness]) {
+        let is_current = |name: &&str| {
+            copies
+                .iter()
+                .all(|it| it.problem.is_none() || it.qmgr.as_deref() != Some(*name))
+        };
+        let names = self
+            .stores
+            .iter()
+            .map(|it| it.qmgr.as_str())
+            .filter(is_current)
+            .collect();
+        if let Err(error) = LastBackups::record(self.replication.host(), &names, self.begun_ms) {
+            warn!(
+                id = "FMQ9064W",
+                "the backup is complete, but monitoring will not show its time: {}",
+                crate::text::with_causes(&error)
+            );
+        }
     }
 }
 

@@ -9,7 +9,7 @@ use ferrymq_mqsc::{
     QueueManagerStatus, QueueStatus, ReplicaSummary, RuntimeStatus,
 };
 use ferrymq_objects::{AuthorityObject, BASE_TOPIC, ObjectKind, QueueManager};
-use ferrymq_types::{ChannelName, QueueName, ReasonCode, Timestamp};
+use ferrymq_types::{ChannelName, QueueManagerName, QueueName, ReasonCode, Timestamp};
 
 use super::channel_status::{
     application_status, channel_status, inactive_sender, last_error, saved_receiver, saved_sender,
@@ -40,7 +40,10 @@ impl Executor<'_> {
             let found = ferrymq_mqsc::display_applications(display, &status);
             return Ok(Answer::displayed(display, found));
         }
-        let (mut status, diagnosis) = self.status(display).await?;
+        let (mut status, mut diagnosis) = self.status(display).await?;
+        if display.noun == DisplayNoun::ClusterQueueManager {
+            diagnosis.releases = self.releases();
+        }
         status.queue_manager = self.queue_manager_status();
         if matches!(
             display.noun,
@@ -108,6 +111,26 @@ impl Executor<'_> {
             connections: self.local.handle.sessions().all(),
             open: Vec::new(),
         }
+    }
+
+    /// The release of the node that runs each queue manager.
+    fn releases(&self) -> BTreeMap<QueueManagerName, String> {
+        let metadata = self.server.host().metadata();
+        let (nodes, definitions) = (metadata.nodes(), metadata.definitions());
+        let releases = crate::releases::of_nodes(self.server.host());
+        let known = definitions
+            .queue_managers
+            .iter()
+            .filter_map(|(name, defined)| {
+                let node = if defined.attributes.is_replicated() {
+                    let active = self.server.replication().status(name)?.active?;
+                    nodes.iter().find(|it| it.name == active)?.id
+                } else {
+                    defined.node
+                };
+                Some((name.clone(), releases.get(&node)?.clone()))
+            });
+        known.collect()
     }
 
     fn replica_summary(&self) -> Option<ReplicaSummary> {

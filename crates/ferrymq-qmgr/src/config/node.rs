@@ -50,9 +50,9 @@ pub struct NodeConfig {
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct MetricsSection {
-    /// Queues and channels to export, as patterns with `*`; a leading `!` excludes. Default `["*", "!SYSTEM.*"]`.
+    /// Queues, subscriptions and channels to export, as patterns with `*`; a leading `!` excludes. Default: all, but of `SYSTEM.*` only the queues where applications' messages wait.
     pub objects: Vec<String>,
-    /// Queues per queue manager with their own series; the rest are summed. Default 10000.
+    /// Queues, and subscriptions, per queue manager with their own series; the rest are summed. Default 10000.
     pub max_objects: usize,
     /// Certificates that may scrape over TLS, besides administrators': `SSLPEER` patterns.
     pub peers: Vec<String>,
@@ -61,7 +61,11 @@ pub struct MetricsSection {
 impl Default for MetricsSection {
     fn default() -> Self {
         Self {
-            objects: vec!["*".into(), "!SYSTEM.*".into()],
+            objects: ["*", "!SYSTEM.*"]
+                .iter()
+                .chain(ferrymq_objects::SYSTEM_QUEUES_OF_APPLICATIONS)
+                .map(ToString::to_string)
+                .collect(),
             max_objects: 10_000,
             peers: Vec::new(),
         }
@@ -204,7 +208,7 @@ impl Default for SessionsSection {
 pub struct LogConfig {
     /// `text` or `json`. Default: `text` on a terminal, else `json`.
     pub format: Option<LogFormat>,
-    /// `error`, `warn`, `info`, `debug` or `trace`. Default `info`.
+    /// `error`, `warn`, `info`, `debug` or `trace`. Default `info`. Read again on SIGHUP.
     pub level: Option<String>,
 }
 

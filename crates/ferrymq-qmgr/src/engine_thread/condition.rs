@@ -1,16 +1,27 @@
-//! The state of a queue manager for readiness checks, which must not wait for its thread.
+//! The state of a queue manager for readiness checks and metrics, which must not wait for its thread.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use ferrymq_journal::Latencies;
 use ferrymq_types::{Change, Sequence, WriteSet};
 
 /// A queue manager that makes no progress for this long is not ready.
 const STALLED_AFTER: Duration = Duration::from_secs(15);
 
+/// How long its writes have taken.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct WriteTimes {
+    pub(crate) commit: Latencies,
+    /// Of a single copy. A replica's store also syncs while no engine runs.
+    pub(crate) sync: Option<Latencies>,
+    pub(crate) replication: Option<Latencies>,
+}
+
 #[derive(Debug, Default)]
 struct State {
+    write_times: WriteTimes,
     refusal: Option<String>,
     progress: Option<Instant>,
     is_store_damaged: bool,
@@ -38,6 +49,14 @@ impl Condition {
         state.refusal = refusal;
         state.is_store_damaged = is_store_damaged;
         state.progress = Some(progress);
+    }
+
+    pub(super) fn note_write_times(&self, times: &WriteTimes) {
+        self.state().write_times = *times;
+    }
+
+    pub(crate) fn write_times(&self) -> WriteTimes {
+        self.state().write_times
     }
 
     pub(super) fn note_damaged(&self, message: Sequence) {

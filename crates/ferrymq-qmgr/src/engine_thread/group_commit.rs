@@ -9,7 +9,9 @@ use ferrymq_types::{Epoch, Position, WriteSet};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
 
+use super::batch_timer::BatchTimer;
 use super::commit::{Progress, Room, log_bytes};
+use super::condition::WriteTimes;
 use super::pipeline::{BATCH_BYTES, Pipeline};
 use super::removal_delay::RemovalDelay;
 use super::{Condition, Held};
@@ -30,6 +32,8 @@ pub(crate) struct GroupCommit {
     /// Of the write sets that are not submitted yet.
     waiting_bytes: u64,
     delay: RemovalDelay,
+    commits: BatchTimer,
+    proposals: BatchTimer,
 }
 
 impl fmt::Debug for GroupCommit {
@@ -53,6 +57,8 @@ impl GroupCommit {
             store,
             waiting_bytes: 0,
             delay: RemovalDelay::default(),
+            commits: BatchTimer::default(),
+            proposals: BatchTimer::default(),
             note: None,
             pipeline: Pipeline::new(Instant::now()),
             batch_due: None,
@@ -102,6 +108,9 @@ impl GroupCommit {
         mut submitted: impl FnMut(WriteSet),
     ) -> Result<(), String> {
         let now = Instant::now();
+        if let Some(last) = sets.last() {
+            self.commits.begin(last.position, now);
+        }
         self.waiting_bytes = sets.iter().map(log_bytes).sum();
         let has_room = self.takes_batch(now);
         // A note, or a reply that only needs the leader confirmed, wants a batch now.
@@ -131,6 +140,7 @@ impl GroupCommit {
                 .map_err(|e| with_causes(&e))?;
             if let Some(last) = batch.as_slice().last() {
                 gate.submitted(last.position);
+                self.proposals.begin(last.position, now);
             }
             self.delay.submitted(batch.as_slice());
             batch.for_each(&mut submitted);
@@ -169,6 +179,8 @@ impl GroupCommit {
                 let now = Instant::now();
                 self.delay.committed(position, now);
                 self.pipeline.committed(now);
+                self.commits.end(position, now);
+                self.proposals.end(position, now);
                 self.notes_in_flight -= usize::from(note.is_some());
                 Ok(Progress::Durable(position))
             }
@@ -205,6 +217,11 @@ impl GroupCommit {
 
     pub(super) fn report(&self, condition: &Condition, shortage: Option<String>) {
         let progress = self.pipeline.waiting_since().unwrap_or_else(Instant::now);
+        condition.note_write_times(&WriteTimes {
+            commit: self.commits.times(),
+            sync: None,
+            replication: Some(self.proposals.times()),
+        });
         condition.update(
             self.space_problem().or(shortage),
             self.store.health().damage.is_some(),

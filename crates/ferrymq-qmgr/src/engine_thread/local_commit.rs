@@ -10,7 +10,9 @@ use ferrymq_types::{Position, QueueManagerName, WriteSet};
 use tokio::time::Instant;
 
 use super::Condition;
+use super::batch_timer::BatchTimer;
 use super::commit::{Progress, Room};
+use super::condition::WriteTimes;
 use super::sync_delay::SyncDelay;
 use crate::engine_thread::handle::CopyStore;
 use crate::flusher::Flusher;
@@ -34,6 +36,7 @@ pub(super) struct LocalCommit {
     flushing: Option<Instant>,
     last_sync: Duration,
     delay: SyncDelay,
+    commits: BatchTimer,
     /// Work arrived during the last sync.
     is_busy: bool,
     durable: Position,
@@ -59,6 +62,7 @@ impl LocalCommit {
             flushing: None,
             last_sync: Duration::ZERO,
             delay: SyncDelay::default(),
+            commits: BatchTimer::default(),
             is_busy: false,
             guard_due: None,
             _copy: copy,
@@ -71,6 +75,9 @@ impl LocalCommit {
         appended: impl FnMut(WriteSet),
     ) -> Result<(), String> {
         self.delay.appending(sets);
+        if let Some(last) = sets.last() {
+            self.commits.begin(last.position, Instant::now());
+        }
         self.storage
             .append_and_return(sets, appended)
             .map_err(|e| with_causes(&e))
@@ -145,7 +152,9 @@ impl LocalCommit {
         self.is_busy = self.appended() > durable;
         if durable > self.durable {
             self.durable = durable;
-            self.guard_due = Some(Instant::now() + GUARD_IDLE);
+            let now = Instant::now();
+            self.commits.end(durable, now);
+            self.guard_due = Some(now + GUARD_IDLE);
         }
         Ok(Progress::Durable(durable))
     }
@@ -196,6 +205,11 @@ impl LocalCommit {
     pub(super) fn report(&self, condition: &Condition, shortage: Option<String>) {
         let is_damaged = self.storage.store().rows().is_damaged();
         let progress = self.flushing.unwrap_or_else(Instant::now).into_std();
+        condition.note_write_times(&WriteTimes {
+            commit: self.commits.times(),
+            sync: Some(self.syncer.sync_times()),
+            replication: None,
+        });
         condition.update(self.storage.problem().or(shortage), is_damaged, progress);
     }
 }

@@ -14,6 +14,7 @@ pub(super) fn is_read_only(request: &Request) -> bool {
         | Request::Client(
             ClientRequest::StatisticsOf(_)
             | ClientRequest::Uncommitted
+            | ClientRequest::DurableQueues
             | ClientRequest::Branches(_)
             | ClientRequest::BranchCounts
             | ClientRequest::FindDynamic(_),

@@ -1,10 +1,12 @@
-//! Metrics of listeners, certificates and revocation lists.
+//! Metrics of listeners, sign-ins, certificates and revocation lists.
 
 use std::collections::BTreeMap;
 
 use ferrymq_types::Timestamp;
 
+use super::measures::{counter, number};
 use super::reading::{Kind, Labels, Metric, Reading};
+use crate::audit::AuditLog;
 use crate::connections::Connections;
 
 const OPEN: Metric = Metric {
@@ -42,6 +44,17 @@ const RELOAD_FAILED: Metric = Metric {
     kind: Kind::Gauge,
     help: "1 if the TLS files on disk were refused and earlier ones are in use",
 };
+const SIGN_INS_REFUSED: Metric = counter(
+    "sign_ins_refused",
+    "Sign-ins and connections refused for their credentials, certificate, channel or address",
+);
+
+pub(super) fn read_sign_ins(audit: &AuditLog, reading: &mut Reading) {
+    for (interface, count) in audit.refused_sign_ins() {
+        let labels = vec![("interface", interface.as_str().to_owned())];
+        reading.add(SIGN_INS_REFUSED, labels, number(count));
+    }
+}
 
 pub(super) fn read(connections: &Connections, reading: &mut Reading) {
     for (name, stats) in connections.listener_stats() {

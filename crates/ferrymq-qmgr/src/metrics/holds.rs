@@ -18,7 +18,7 @@ pub(super) fn add(
 ) {
     for (queue, hold) in &diagnosis.queues {
         let channel = hold.channel.as_ref().map(ToString::to_string);
-        // The usual filter excludes `SYSTEM.*`, and with it the transmission queues of all cluster senders.
+        // A configured filter often excludes `SYSTEM.*`, and with it the transmission queues of all cluster senders.
         let shows_queue = is_wanted(queue.as_str())
             || (channel.is_some() && queue.as_str().starts_with("SYSTEM."));
         if shows_queue && channel.as_deref().is_none_or(is_wanted) {

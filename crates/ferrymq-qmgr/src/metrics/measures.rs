@@ -1,7 +1,7 @@
 //! Every metric, and where its numbers come from. They are read when somebody asks; nothing is counted for them beforehand that the
 //! queue managers do not count anyway.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_deadletter::{Alert, fits};
 use ferrymq_engine::{DeadLetterStatistics, Failure, QueueStatistics, RaisedAlert, Reply, Request};
@@ -11,6 +11,7 @@ use ferrymq_types::{JobState, QueueName, ReasonCode, Timestamp};
 
 use super::Wanted;
 use super::reading::{Kind, Labels, Metric, Reading};
+use super::subscriptions::Subscriptions;
 use crate::commands::channel_state;
 use crate::config::MetricsSection;
 use crate::engine_thread::handle::{Connection, unexpected};
@@ -21,7 +22,7 @@ use crate::queue_managers::QueueManagers;
 const ANSWER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
 
 /// The label of all objects beyond `metrics.max_objects` together.
-const OTHERS: &str = "_other";
+pub(super) const OTHERS: &str = "_other";
 
 pub(super) const fn gauge(name: &'static str, help: &'static str) -> Metric {
     Metric {
@@ -179,6 +180,10 @@ const CHANNEL_IN_DOUBT: Metric = gauge(
     "1 if a batch is waiting for confirmation",
 );
 const BUILD: Metric = gauge("build_info", "Version of the running program");
+const UNCONFIRMED: Metric = gauge(
+    "upgrade_unconfirmed",
+    "1 if the features of this release wait for the upgrade to be confirmed",
+);
 const CERTIFICATE: Metric = gauge(
     "certificate_expiry_timestamp_seconds",
     "When the node's certificate expires, in seconds since 1970",
@@ -199,7 +204,7 @@ const APPLIED: Metric = gauge(
 );
 const TRUNCATED: Metric = gauge(
     "metrics_truncated",
-    "1 if there are more queues than metrics.max_objects; the rest are summed as _other",
+    "1 if there are more queues or subscriptions than metrics.max_objects; the rest are summed as _other",
 );
 
 /// Exact up to 2^53: more than a queue or a counter reaches.
@@ -208,7 +213,7 @@ pub(super) const fn number(count: u64) -> f64 {
     count as f64
 }
 
-fn age(since: Option<Timestamp>, now: Timestamp) -> f64 {
+pub(super) fn age(since: Option<Timestamp>, now: Timestamp) -> f64 {
     since.map_or(0.0, |since| now.since(since).as_secs_f64())
 }
 
@@ -258,6 +263,11 @@ fn of_node(queue_managers: &QueueManagers, reading: &mut Reading) {
     }
     let status = host.metadata().status();
     let flag = |is_so| f64::from(u8::from(is_so));
+    reading.add(
+        UNCONFIRMED,
+        Vec::new(),
+        flag(host.metadata().awaits_confirmation()),
+    );
     reading.add(LEADER, Vec::new(), flag(status.role == Role::Leader));
     reading.add(QUORUM, Vec::new(), flag(status.has_quorum));
     reading.add(TERM, Vec::new(), number(status.term));
@@ -290,6 +300,7 @@ async fn of_queue_manager(
     let diagnosis = crate::channels::diagnose(&local.channels, &queues, now).await?;
     super::holds::add(&diagnosis, &is_wanted, &labels, reading);
     let queues_max = section.max_objects;
+    super::branches::add(&connection, now, &labels, reading).await?;
     super::outcomes::add(&connection, labels(Vec::new()), reading).await?;
     super::redistribution::add(&connection, queues_max, &is_wanted, &labels, reading).await?;
     for (state, word) in JobState::ALL {
@@ -301,6 +312,7 @@ async fn of_queue_manager(
     Ok(Queues {
         name,
         statistics: queues,
+        subscriptions: Subscriptions::read(&connection).await?,
         dead,
         raised,
         now,
@@ -327,6 +339,7 @@ fn labels_of(queue_manager: &str, more: Labels) -> Labels {
 pub(super) struct Queues {
     name: String,
     statistics: BTreeMap<QueueName, QueueStatistics>,
+    subscriptions: Subscriptions,
     dead: DeadLetterStatistics,
     raised: Vec<RaisedAlert>,
     now: Timestamp,
@@ -343,6 +356,25 @@ pub(super) fn add_queues(
     let labels = |more| labels_of(&read.name, more);
     let is_wanted = |name: &str| is_wanted(section, wanted, name);
     super::dead_letters::add(&read.dead, &queues, &is_wanted, &labels, reading);
+    let subscriptions = read.subscriptions;
+    let has_more = subscriptions.add(
+        (&queues, now),
+        section.max_objects,
+        &is_wanted,
+        &labels,
+        reading,
+    );
+    // A managed queue has no series of its own by default, but its alerts must be seen.
+    let alerting = BTreeSet::from_iter(raised.iter().map(|it| &it.queue));
+    for queue in alerting.into_iter().filter(|it| !is_wanted(it.as_str())) {
+        if subscriptions
+            .of(queue)
+            .is_some_and(|(name, _)| is_wanted(name))
+            && let Some(q) = queues.get(queue)
+        {
+            of_dead_letters(queue.as_str(), q, now, &raised, &labels, reading);
+        }
+    }
     let queues = queues.iter().filter(|(name, _)| is_wanted(name.as_str()));
     let mut others: BTreeMap<&str, (Metric, f64)> = BTreeMap::new();
     for (number, (queue, q)) in queues.enumerate() {
@@ -367,7 +399,7 @@ pub(super) fn add_queues(
         // Those for dead messages are few, and are never summed up.
         of_dead_letters(queue, q, now, &raised, &labels, reading);
     }
-    let is_truncated = f64::from(u8::from(!others.is_empty()));
+    let is_truncated = f64::from(u8::from(has_more || !others.is_empty()));
     reading.add(TRUNCATED, labels(Vec::new()), is_truncated);
     for (metric, sum) in others.into_values() {
         reading.add(metric, labels(vec![("queue", OTHERS.to_owned())]), sum);

@@ -1,7 +1,9 @@
 //! What monitoring reads: metrics, and whether the node lives and serves. `listen.metrics`.
 
+mod branches;
 mod connections;
 mod dead_letters;
+mod durability;
 mod health;
 mod holds;
 mod measures;
@@ -9,6 +11,7 @@ mod outcomes;
 mod reading;
 mod redistribution;
 mod replicas;
+mod subscriptions;
 
 use std::sync::Arc;
 
@@ -91,11 +94,13 @@ async fn metrics(
 async fn scrape(node: Arc<Node>, wanted: Wanted) -> Result<String, String> {
     let (mut reading, queues) = measures::read(node.queue_managers(), &wanted).await?;
     connections::read(node.host().connections(), &mut reading);
+    connections::read_sign_ins(node.security().audit(), &mut reading);
     health::read(&node, &mut reading);
     replicas::read(node.replication(), &mut reading);
     let turn = FORMATTING.lock().await;
     let format = move || {
         let (_turn, config) = (turn, node.host().config());
+        durability::read(node.replication(), &mut reading);
         for read in queues {
             measures::add_queues(read, &config.metrics, &wanted, &mut reading);
         }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use ferrymq_journal::Latencies;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, NoLabelSet, text};
 use prometheus_client::metrics::MetricType;
@@ -32,19 +33,27 @@ pub(super) struct Metric {
     pub(super) help: &'static str,
 }
 
+/// A metric of durations in seconds, named as a [`Metric`] is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Histogram {
+    pub(super) name: &'static str,
+    pub(super) help: &'static str,
+}
+
 /// All numbers of one moment.
 #[derive(Debug, Default)]
 pub(super) struct Reading {
     /// Only metrics whose name begins so.
     family: Option<String>,
     metrics: BTreeMap<&'static str, (Metric, Values)>,
+    histograms: BTreeMap<Histogram, Vec<(Labels, Latencies)>>,
 }
 
 impl Reading {
     pub(super) fn of(family: Option<String>) -> Self {
         Self {
             family,
-            metrics: BTreeMap::new(),
+            ..Self::default()
         }
     }
 
@@ -56,6 +65,18 @@ impl Reading {
                 .entry(metric.name)
                 .or_insert_with(|| (metric, Vec::new()));
             values.push((labels, value));
+        }
+    }
+
+    pub(super) fn add_times(&mut self, histogram: Histogram, labels: Labels, times: &Latencies) {
+        if histogram
+            .name
+            .starts_with(self.family.as_deref().unwrap_or_default())
+        {
+            self.histograms
+                .entry(histogram)
+                .or_default()
+                .push((labels, *times));
         }
     }
 
@@ -84,6 +105,21 @@ impl Collector for Reading {
                     Kind::Gauge => labelled.encode_gauge(value)?,
                     Kind::Counter => labelled.encode_counter::<NoLabelSet, _, f64>(value, None)?,
                 }
+            }
+        }
+        for (Histogram { name, help }, values) in &self.histograms {
+            let mut described =
+                encoder.encode_descriptor(name, help, None, MetricType::Histogram)?;
+            for (labels, times) in values {
+                let buckets = Vec::from_iter(times.buckets());
+                let count = buckets.iter().map(|(_, count)| count).sum();
+                let mut labelled = described.encode_family(labels)?;
+                labelled.encode_histogram::<NoLabelSet>(
+                    times.sum().as_secs_f64(),
+                    count,
+                    &buckets,
+                    None,
+                )?;
             }
         }
         Ok(())

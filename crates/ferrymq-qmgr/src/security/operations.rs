@@ -190,6 +190,26 @@ impl AdminRequest for crate::schema::admin::v1::CheckPlanRequest {
     }
 }
 
+impl AdminRequest for crate::schema::admin::v1::ListReleasesRequest {
+    fn operation(&self) -> Operation {
+        Operation::new("list-releases", Display, "")
+    }
+}
+
+impl AdminRequest for crate::schema::admin::v1::GetLogLevelRequest {
+    fn operation(&self) -> Operation {
+        Operation::new("get-log-level", Display, "").on(&self.node)
+    }
+}
+
+impl AdminRequest for crate::schema::admin::v1::SetLogLevelRequest {
+    fn operation(&self) -> Operation {
+        Operation::new("set-log-level", Administer, "")
+            .on(&self.node)
+            .with(self.level.clone())
+    }
+}
+
 macro_rules! operations {
     ($($request:ident($binding:pat) => $operation:expr;)+) => {
         $(impl AdminRequest for pb::$request {

@@ -5,6 +5,7 @@ mod attributes;
 pub(crate) mod balancing;
 pub(crate) mod channel;
 pub(crate) mod cluster;
+pub(crate) mod diagnostics;
 pub(crate) mod discovery;
 pub(crate) mod dlq;
 pub(crate) mod load_balancer;

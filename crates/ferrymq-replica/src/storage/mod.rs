@@ -427,6 +427,12 @@ impl ReplicaStore {
         self.shared.log.syncer().raise_revision(revision)
     }
 
+    /// As [`ferrymq_journal::JournalSync::sync_times`].
+    #[must_use]
+    pub fn sync_times(&self) -> ferrymq_journal::Latencies {
+        self.shared.log.syncer().sync_times()
+    }
+
     pub(crate) fn log(&self) -> LogStorage {
         LogStorage(self.shared.clone())
     }

@@ -17,6 +17,15 @@ pub(crate) enum ClusterCommand {
         #[arg(long)]
         skip_channels: bool,
     },
+    /// Show a node's log level, or set it until the node restarts or receives SIGHUP
+    LogLevel {
+        /// The new level
+        #[arg(value_parser = ferrymq_qmgr::logging::LEVELS)]
+        level: Option<String>,
+        /// Name or id of the node [default: the connected one]
+        #[arg(long, value_name = "NODE", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+        node: Option<String>,
+    },
     /// Reset and start the channels between members of a uniform cluster whose sequence numbers disagree, as after a restore
     Repair {
         /// Repair them, at the risk of repeated messages [default: list them, and exit with status 2 if there are any]

@@ -1,12 +1,14 @@
 //! `ferrymq cluster`: who is part of the cluster.
 
 pub(super) mod health;
+mod log_level;
 mod placement;
 mod recover;
 mod repair;
 mod uniform_member;
 mod upgrade;
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -47,10 +49,15 @@ struct MemberDocument<'a> {
     problem: Option<&'a str>,
     qmgrs: &'a [String],
     replicas: Vec<&'a str>,
+    release: Option<&'a String>,
 }
 
 impl<'a> MembersDocument<'a> {
-    fn new(members: &'a ListMembersResponse, sets: &'a [ReplicaSet]) -> Self {
+    fn new(
+        members: &'a ListMembersResponse,
+        sets: &'a [ReplicaSet],
+        releases: &'a BTreeMap<u64, String>,
+    ) -> Self {
         let member = |m: &'a Member| MemberDocument {
             id: m.id,
             name: &m.name,
@@ -62,6 +69,7 @@ impl<'a> MembersDocument<'a> {
             problem: Some(m.problem.as_str()).filter(|p| !p.is_empty()),
             qmgrs: &m.queue_managers,
             replicas: replicas_on(m, sets),
+            release: releases.get(&m.id),
         };
         Self {
             node_id: members.node_id,
@@ -93,6 +101,7 @@ pub(crate) async fn run(
     match command {
         ClusterCommand::Members => members(invocation).await,
         ClusterCommand::Health { skip_channels } => health::run(invocation, skip_channels).await,
+        ClusterCommand::LogLevel { level, node } => log_level::run(invocation, node, level).await,
         ClusterCommand::Upgrade { confirm } => upgrade::run(invocation, confirm).await,
         ClusterCommand::Repair { yes } => Box::pin(repair::run(invocation, yes)).await,
         ClusterCommand::Token {
@@ -397,13 +406,18 @@ async fn members(invocation: &mut Invocation) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::No).await?;
     let members = connected.client.admin().members().await?;
     let sets = connected.client.replication().list("").await?;
+    let releases = connected.client.cluster().releases().await?;
     let output = &mut invocation.output;
     if !output.is_text() {
-        return output.document(&MembersDocument::new(&members, &sets));
+        return output.document(&MembersDocument::new(&members, &sets, &releases));
     }
     let replicated = !sets.is_empty();
     let mut heading = HEADING.to_vec();
     heading.extend(replicated.then_some("REPLICAS"));
+    // Scripts rely on the end of a row, where the number of columns varies.
+    let has_column = output.is_terminal();
+    heading.extend(has_column.then_some("RELEASE"));
+    let release = |m: &Member| releases.get(&m.id).map_or("-", String::as_str);
     let row = |m: &Member| {
         let mut cells = vec![
             m.id.to_string(),
@@ -418,10 +432,18 @@ async fn members(invocation: &mut Invocation) -> Result<(), Failure> {
             m.queue_managers.join(","),
         ];
         cells.extend(replicated.then(|| replicas_on(m, &sets).join(",")));
+        cells.extend(has_column.then(|| release(m).to_owned()));
         cells
     };
     let rows: Vec<Vec<String>> = members.members.iter().map(row).collect();
     output.table(&heading, &rows)?;
+    if !has_column {
+        let each = members
+            .members
+            .iter()
+            .map(|m| format!("{} {}", m.name, release(m)));
+        output.remark(&format!("releases: {}", Vec::from_iter(each).join(", ")));
+    }
     output.remark(&format!(
         "seen from node {}, term {}, applied {} of {}, {}",
         members.node_id,

@@ -84,7 +84,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: ServeArgs) -> Result<
     logging::init(&config.log, &config.node.name);
     let node = config.node.clone();
     let shutdown = until_told_to_stop()?;
-    reload_on_hangup()?;
+    reload_on_hangup(args.config)?;
     let told = shutdown.clone();
     let console = console::ConsoleApp::new(args.dev_console);
     let mut not_told = None;
@@ -126,12 +126,15 @@ pub(crate) async fn run(invocation: &mut Invocation, args: ServeArgs) -> Result<
     not_told.map_or(Ok(()), Err)
 }
 
-/// Makes SIGHUP reload the TLS files, until the process ends.
-fn reload_on_hangup() -> Result<(), Failure> {
+/// Makes SIGHUP reload the TLS files and the log level, until the process ends.
+fn reload_on_hangup(config: PathBuf) -> Result<(), Failure> {
     let mut hangup = handle(SignalKind::hangup())?;
     tokio::spawn(async move {
         while hangup.recv().await.is_some() {
             ferrymq_qmgr::request_reload();
+            let config = config.clone();
+            // It fails only while the process ends.
+            drop(tokio::task::spawn_blocking(move || logging::reread_level(&config)).await);
         }
     });
     Ok(())

@@ -1,5 +1,6 @@
 //! `ferrymq status`: the state of every queue manager in the cluster.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ferrymq_client::Client;
@@ -29,6 +30,8 @@ struct Status<'a> {
     role: &'a str,
     connections: Option<u64>,
     started: Option<String>,
+    /// The node's release.
+    release: Option<&'a String>,
     problem: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     replication: Option<Value>,
@@ -37,6 +40,7 @@ struct Status<'a> {
 pub(crate) async fn run(invocation: &mut Invocation, args: &StatusArgs) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::Yes).await?;
     let cluster = connected.client.admin().members().await?;
+    let releases = connected.client.cluster().releases().await?;
     let client = connected.client.clone().with_timeout(Some(ANSWER_TIMEOUT));
     let only = args.queue_manager.as_ref().map(ToString::to_string);
     let only = only.or_else(|| invocation.options.queue_manager_name());
@@ -48,12 +52,12 @@ pub(crate) async fn run(invocation: &mut Invocation, args: &StatusArgs) -> Resul
         .clone()
         .flat_map(|member| member.queue_managers.iter().map(move |name| (member, name)))
         .filter(|(_, name)| is_wanted(name) && sets.iter().all(|set| set.queue_manager != **name))
-        .map(|(member, name)| Status::ask(&client, Some(member), name, None));
+        .map(|(member, name)| Status::ask(&client, &releases, Some(member), name, None));
     let replicated = sets.iter().map(|set| {
         let active = members
             .clone()
             .find(|member| member.name == set.active_node);
-        Status::ask(&client, active, &set.queue_manager, Some(set))
+        Status::ask(&client, &releases, active, &set.queue_manager, Some(set))
     });
     let statuses = join_all(single.chain(replicated)).await;
     if let (Some(name), []) = (&only, statuses.as_slice()) {
@@ -67,7 +71,15 @@ pub(crate) async fn run(invocation: &mut Invocation, args: &StatusArgs) -> Resul
     }
     let rows: Vec<_> = statuses.iter().map(Status::row).collect();
     output.table(
-        &["QMGR", "STATUS", "NODE", "ROLE", "CONNECTIONS", "STARTED"],
+        &[
+            "QMGR",
+            "STATUS",
+            "NODE",
+            "ROLE",
+            "CONNECTIONS",
+            "STARTED",
+            "RELEASE",
+        ],
         &rows,
     )?;
     if !sets.is_empty() {
@@ -101,6 +113,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: &StatusArgs) -> Resul
 impl<'a> Status<'a> {
     async fn ask(
         client: &Client,
+        releases: &'a BTreeMap<u64, String>,
         member: Option<&'a Member>,
         qmgr: &'a str,
         replicas: Option<&ReplicaSet>,
@@ -128,6 +141,7 @@ impl<'a> Status<'a> {
             replication: replicas.map(report::document),
             connections: value("CONNS").and_then(|count| count.parse().ok()),
             started: started.map(|(date, time)| format!("{date}T{}Z", time.replace('.', ":"))),
+            release: member.and_then(|member| releases.get(&member.id)),
             problem: shown.err(),
         }
     }
@@ -136,6 +150,7 @@ impl<'a> Status<'a> {
         let optional = [
             self.connections.map(|count| count.to_string()),
             self.started.clone(),
+            self.release.cloned(),
         ];
         let optional = optional.map(|value| value.unwrap_or_else(|| "-".to_owned()));
         [self.qmgr, self.status, self.node, self.role]

@@ -1,0 +1,38 @@
+//! XA branches that wait for their transaction manager.
+
+use ferrymq_engine::{ClientReply, ClientRequest, Failure, Reply, Request};
+use ferrymq_types::Timestamp;
+
+use super::measures::{age, gauge, number};
+use super::reading::{Labels, Metric, Reading};
+use crate::engine_thread::handle::{Connection, unexpected};
+
+const BRANCHES: Metric = gauge(
+    "xa_branches",
+    "XA branches that are prepared, or that an operator has ended",
+);
+const AGE: Metric = gauge(
+    "xa_oldest_branch_age_seconds",
+    "Time since the oldest XA branch in doubt was prepared",
+);
+
+pub(super) async fn add(
+    connection: &Connection,
+    now: Timestamp,
+    labels: &impl Fn(Labels) -> Labels,
+    reading: &mut Reading,
+) -> Result<(), Failure> {
+    let request = Request::Client(ClientRequest::BranchCounts);
+    let Reply::Client(ClientReply::BranchCounts(counts)) = connection.ask(request).await? else {
+        return Err(unexpected());
+    };
+    for (state, count) in [("prepared", counts.prepared), ("heuristic", counts.forced)] {
+        reading.add(
+            BRANCHES,
+            labels(vec![("state", state.to_owned())]),
+            number(count),
+        );
+    }
+    reading.add(AGE, labels(Vec::new()), age(counts.oldest, now));
+    Ok(())
+}
