@@ -39,6 +39,7 @@ def test_the_page_shows_the_example_files():
 
 
 def test_python_examples(run, cluster, qm1):
+    assert run("trace_context.py").startswith("continuing 00-7d1c9e52")
     assert run("put.py").endswith(" at QM1\n")
     assert run("request_reply.py") == "ANY NEWS?\n"
     assert wait_until(lambda: run("consume.py")) == "forwarded order 1001\n"

@@ -59,6 +59,8 @@ pub(crate) struct MessageDocument {
     message_id: String,
     /// The id that an AMQP sender gave it. It is accepted in place of `message_id`.
     jms_message_id: Option<String>,
+    /// The trace id in its `traceparent` property.
+    trace_id: Option<String>,
     correl_id: Option<String>,
     queue: String,
     qmgr: String,
@@ -120,6 +122,7 @@ impl MessageDocument {
         Self {
             message_id: message.id(),
             jms_message_id: message.jms_id(),
+            trace_id: message.trace_id(),
             correl_id: message.correlation_id(),
             queue: queue.to_owned(),
             qmgr: qmgr.to_owned(),

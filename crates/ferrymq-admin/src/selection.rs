@@ -1,7 +1,7 @@
 //! The filter by which a request selects messages.
 
 use bytes::Bytes;
-use ferrymq_message::{origin_selector, parse_full_id};
+use ferrymq_message::{TraceId, origin_selector, parse_full_id};
 use ferrymq_proto::admin_v1 as pb;
 use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
@@ -17,6 +17,8 @@ pub(crate) struct Filter {
     pub(crate) message_id: Option<String>,
     /// The correlation id: 48 hexadecimal digits.
     pub(crate) correl_id: Option<String>,
+    /// The trace id: 32 hexadecimal digits, or a `traceparent`.
+    pub(crate) trace_id: Option<String>,
     /// The queue where the message failed, or `topic TOPIC` or `subscription NAME`.
     pub(crate) origin: Option<String>,
     /// The reason code of the failure.
@@ -55,6 +57,10 @@ impl Filter {
         let selector = match (self.selector, subscriber) {
             (Some(given), Some(own)) => Some(format!("({given}) AND {own}")),
             (given, own) => given.or(own),
+        };
+        let selector = match self.trace_id {
+            Some(id) => Some(id.parse::<TraceId>()?.selector(selector.as_deref())),
+            None => selector,
         };
         Ok(pb::MoveFilter {
             message_id: optional_id(self.message_id.as_deref())?,

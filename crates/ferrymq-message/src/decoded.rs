@@ -10,7 +10,7 @@ use ferrymq_proto::{admin_v1 as pb, convert, v1};
 use ferrymq_types::amqp::{Id, NATIVE_FACTS, jms_message_id};
 use ferrymq_types::{DeadLetter, DeadLetterHeader, MessageDescriptor, Timestamp};
 
-use crate::{InvalidValue, id_text, is_shown, origin_text};
+use crate::{InvalidValue, TRACE_PARENT, TraceId, id_text, is_shown, origin_text};
 
 /// UTF-8, with little-endian numbers.
 const UTF8: Representation = Representation {
@@ -133,6 +133,18 @@ impl Message {
         // A report or a reply may have kept the properties of another message.
         let is_own = Id::from_text(stated).to_native()[..] == self.descriptor.message_id[..];
         is_own.then(|| jms_message_id(stated).into_owned())
+    }
+
+    /// The value of a string property.
+    #[must_use]
+    pub fn text_property(&self, name: &str) -> Option<&str> {
+        text_property(&self.descriptor, name)
+    }
+
+    /// The trace id in its `traceparent` property.
+    #[must_use]
+    pub fn trace_id(&self) -> Option<String> {
+        TraceId::of_parent(self.text_property(TRACE_PARENT)?).map(|id| id.to_string())
     }
 
     /// The [`origin_text`] of a dead letter; empty for any other message.

@@ -7,12 +7,14 @@ mod hex_dump;
 mod ids;
 mod origin;
 mod properties;
+mod trace;
 
 pub use decoded::Message;
 pub use hex_dump::hex_dump;
 pub use ids::{id_text, parse_full_id, parse_id, parse_wanted_id};
 pub use origin::{log_texts, origin_selector, origin_text, queue_text};
 pub use properties::{is_shown, parse_assignment, parse_property, property_text};
+pub use trace::{TRACE_PARENT, TRACE_STATE, TraceId};
 
 /// Why a text is not an id or a property.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -19,6 +19,8 @@ const PREVIEW_CHARACTERS: usize = 60;
 pub(crate) struct MessageDocument<'a> {
     pub(crate) message_id: String,
     pub(crate) jms_message_id: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) trace_id: Option<String>,
     correl_id: String,
     queue: &'a str,
     qmgr: Option<&'a str>,
@@ -219,6 +221,7 @@ impl<'a> MessageDocument<'a> {
         Self {
             message_id: message.id(),
             jms_message_id: message.jms_id(),
+            trace_id: message.trace_id(),
             correl_id: id_text(&descriptor.correlation_id),
             queue: place.queue,
             qmgr: place.queue_manager,

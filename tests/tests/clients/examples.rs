@@ -6,6 +6,8 @@ mod consume;
 mod put;
 #[path = "../../../crates/ferrymq-client/examples/request_reply.rs"]
 mod request_reply;
+#[path = "../../../crates/ferrymq-client/examples/trace.rs"]
+mod trace;
 
 use std::process::Command;
 
@@ -22,6 +24,7 @@ fn the_examples_work() {
         put::main().unwrap();
         request_reply::main().unwrap();
         consume::main().unwrap();
+        trace::main().unwrap();
         return;
     }
     let site = tokio::runtime::Runtime::new()
@@ -47,6 +50,6 @@ fn the_examples_work() {
         .unwrap();
     assert_has(
         &check(&output, 0).0,
-        "put at QM1\norder 1001 is shipped\nprocessed order 1001\n",
+        "put at QM1\norder 1001 is shipped\nprocessed order 1001\ncontinuing 00-7d1c9e52a04b4f6c8e3d5b2a19f07c64-3f9a1c7e5b2d8046-01\n",
     );
 }

@@ -215,6 +215,7 @@ fn descriptor(message: &Message) -> Html {
         ("Message id", ui::mono(&message.id())),
         ("JMS message id", message.jms_id().as_deref().map(ui::mono)),
         ("Correlation id", correlation::show(message)),
+        ("Trace id", message.trace_id().as_deref().map(ui::mono)),
         (
             "Group",
             is_grouped.then(|| ui::mono(&hex::encode(&descriptor.group_id))

@@ -19,8 +19,9 @@ use crate::selection::Filter;
 /// Enough for a transmission header, a dead-letter header and the start of the body.
 pub(super) const EXCERPT_BYTES: u32 = 1024;
 const LIST: &str = "queues/messages";
-const FILTERS: [&str; 10] = [
-    "origin", "reason", "cause", "text", "id", "correl", "minutes", "selector", "contains", "state",
+const FILTERS: [&str; 11] = [
+    "origin", "reason", "cause", "text", "id", "correl", "trace", "minutes", "selector",
+    "contains", "state",
 ];
 
 /// The messages that the parameters of a form select for an action.
@@ -40,6 +41,7 @@ pub(super) fn selection(params: &Params) -> Result<pb::MoveFilter> {
 fn filter(params: &Params) -> Result<pb::MoveFilter> {
     let filter = Filter {
         message_id: params.owned("id"),
+        trace_id: params.owned("trace"),
         origin: params.owned("origin"),
         reason: params.number("reason")?,
         // A cause text takes the place of the group.
@@ -187,6 +189,7 @@ fn filter_bar(visit: &Visit) -> Form {
         .field(origin)
         .field(visit.field("id", "Message id"))
         .field(visit.field("correl", "Correlation id"))
+        .field(visit.field("trace", "Trace id"))
         .field(visit.field("state", "State").select(&states::FILTERS))
         .field(visit.field("minutes", "Period").select(&periods))
         .field(visit.field("order", "Order").select(&orders))

@@ -2,6 +2,7 @@
 
 mod ibm;
 mod native;
+mod trace;
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use clap::{Args, Subcommand, ValueEnum};
-use ferrymq_message::{parse_assignment, parse_id};
+use ferrymq_message::{TraceId, parse_assignment, parse_id};
 use ferrymq_types::{MessageId, ObjectName, Property, QueueName, ReasonCode};
 
 use crate::parse;
@@ -22,9 +22,9 @@ pub(crate) enum DlqCommand {
     },
     /// List the messages of a queue with their state and the cause of their failure
     Browse {
-        /// Source queue
-        #[arg(value_parser = parse::queue)]
-        queue: QueueName,
+        /// Source queue [default with --trace: every queue that has dead letters]
+        #[arg(value_parser = parse::queue, required_unless_present = "trace")]
+        queue: Option<QueueName>,
         #[command(flatten)]
         filter: MessageFilter,
         /// Show at most N messages
@@ -373,6 +373,9 @@ pub(crate) struct MessageFilter {
     /// Only messages with this correlation id
     #[arg(long, value_name = "HEX", value_parser = parse_id)]
     pub(crate) correl: Option<Bytes>,
+    /// Only messages of this trace: its id of 32 hexadecimal digits, or a traceparent
+    #[arg(long, value_name = "ID")]
+    pub(crate) trace: Option<TraceId>,
     /// Only messages that failed on this queue, or on "topic TOPIC" or "subscription NAME"
     #[arg(long, value_name = "QUEUE", value_parser = parse::origin)]
     pub(crate) origin: Option<parse::Origin>,

@@ -3,7 +3,7 @@
 use ferrymq_client::{BranchAction, XaBranch};
 use serde_json::json;
 
-use super::dlq::age;
+use super::dlq::span;
 use crate::cli::xa::XaCommand;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
@@ -58,7 +58,7 @@ async fn list(invocation: &mut Invocation) -> Result<(), Failure> {
     }
     let row = |it: XaBranch| {
         vec![
-            age(millis(&it)),
+            span(it.age.as_secs()),
             it.state,
             it.puts.to_string(),
             it.gets.to_string(),

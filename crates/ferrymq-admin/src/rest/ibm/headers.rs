@@ -9,7 +9,7 @@ use ferrymq_types::{CorrelationId, PRIORITY_MAX, Timestamp};
 use super::Version;
 use crate::error::{Error, Result};
 use crate::guard::header;
-use crate::rest::expiry_tenths;
+use crate::rest::{expiry_tenths, trace};
 
 pub(super) const MESSAGE_ID: &str = "ibm-mq-md-messageid";
 pub(super) const PERSISTENCE: &str = "ibm-mq-md-persistence";
@@ -119,6 +119,7 @@ pub(super) fn read(headers: &HeaderMap, version: Version) -> Result<v1::MessageD
             });
         }
     }
+    trace::adopt(headers, &mut descriptor.properties);
     Ok(descriptor)
 }
 
@@ -226,7 +227,7 @@ pub(super) fn write(message: &Message, version: Version, with_extensions: bool) 
             );
         }
     }
-    let mut headers = HeaderMap::new();
+    let mut headers = trace::headers(message);
     for (name, value) in values {
         let value =
             HeaderValue::try_from(value.replace(|c: char| c.is_ascii_control(), "\u{fffd}"));

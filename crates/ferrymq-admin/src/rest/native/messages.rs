@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use axum::Json;
 use axum::extract::{Path, Query};
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::Bytes;
@@ -25,7 +25,7 @@ use crate::export::Export;
 use crate::listing::Queued;
 use crate::operations::{Operation, Reach, UNDO_SECONDS};
 use crate::put_once::put;
-use crate::rest::{expiry_tenths, parse_json};
+use crate::rest::{expiry_tenths, parse_json, trace};
 use crate::selection::{Filter, optional_id};
 
 const LIST_BYTES: u32 = 4096;
@@ -92,6 +92,7 @@ struct PutResult {
 pub(super) async fn put_message(
     call: Call,
     Path(queue): Path<String>,
+    headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response> {
     let message: NewMessage = parse_json(&body)?;
@@ -113,7 +114,7 @@ pub(super) async fn put_message(
         Some(Persistence::NonPersistent) => v1::Persistence::NonPersistent,
     };
     let reply_to = message.reply_to.unwrap_or_default();
-    let descriptor = v1::MessageDescriptor {
+    let mut descriptor = v1::MessageDescriptor {
         format: format.to_owned(),
         persistence: persistence.into(),
         priority: message.priority.map(u32::from),
@@ -128,6 +129,7 @@ pub(super) async fn put_message(
             .collect::<Result<_>>()?,
         ..Default::default()
     };
+    trace::adopt(&headers, &mut descriptor.properties);
     let put = put(
         &*call.caller.user,
         &call.qmgr,
@@ -185,12 +187,11 @@ pub(super) async fn get_message(
         ..Default::default()
     };
     Ok(match call.caller.get(request).await? {
-        Some(message) => Json(MessageDocument::new(
-            &call.qmgr,
-            &queue,
-            &Message::new(message),
-        ))
-        .into_response(),
+        Some(message) => {
+            let message = Message::new(message);
+            let document = MessageDocument::new(&call.qmgr, &queue, &message);
+            (trace::headers(&message), Json(document)).into_response()
+        }
         None => StatusCode::NO_CONTENT.into_response(),
     })
 }

@@ -1,5 +1,7 @@
 //! `ferrymq dlq browse`, `export` and `show`: single messages with their state and history.
 
+use std::collections::BTreeSet;
+
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use ferrymq_client::admin_wire::{BrowseMessagesRequest, ReadMessageResponse};
 use ferrymq_client::{ClientError, wire};
@@ -116,6 +118,7 @@ impl<'a> Document<'a> {
         let facts = [
             ("State", Some(format!("{}, on {queue}", self.state))),
             ("JMS message id", self.message.jms_message_id.clone()),
+            ("Trace id", self.message.trace_id.clone()),
             ("Next delivery", self.due.clone()),
             ("Origin", self.origin()),
             ("Reason", dead.map(|d| ReasonCode::new(d.mqrc).to_string())),
@@ -181,10 +184,10 @@ fn write_table(output: &mut Output, mut rows: Vec<Vec<String>>) -> Result<(), Fa
     output.table(&HEADING[..columns], &rows)
 }
 
-/// Writes the messages that match a filter: as rows, as documents, or as an export.
+/// Writes the messages that match a filter: as rows, as documents, or as an export. Without a queue, it searches all that have dead letters.
 pub(super) async fn browse(
     invocation: &mut Invocation,
-    queue: &QueueName,
+    queue: Option<QueueName>,
     filter: &MessageFilter,
     limit: Option<u64>,
     decoding: Decoding,
@@ -193,41 +196,54 @@ pub(super) async fn browse(
     let connected = invocation.connect(Retry::Yes).await?;
     super::mention_other_members(invocation, &connected).await;
     let export = decoding == Decoding::Exact;
-    let request = BrowseMessagesRequest {
-        queue_manager: connected.queue_manager(),
-        queue: queue.to_string(),
-        filter: Some(filter),
-        limit,
-        export,
-        ..BrowseMessagesRequest::default()
+    let queues = if let Some(queue) = queue {
+        BTreeSet::from([queue.to_string()])
+    } else {
+        let groups = super::all_groups(&connected).await?;
+        groups.into_iter().map(|group| group.queue).collect()
     };
-    let mut answers = connected.client.dlq().browse_messages(request).await?;
     let (mut written, mut examined, mut skipped) = (0_u64, 0, 0);
     // A progress bar would garble the messages on a terminal.
     let mut progress =
         (!invocation.output.is_terminal()).then(|| Progress::new(&invocation.output));
     let mut rows = Vec::new();
-    while let Some(answer) = answers.next().await? {
-        (examined, skipped) = (answer.examined, answer.skipped);
-        if let Some(progress) = &mut progress {
-            progress.at(examined, answer.depth);
+    for queue in queues {
+        if limit == Some(written) {
+            break;
         }
-        let Some(mut found) = answer.found else {
-            continue;
+        let request = BrowseMessagesRequest {
+            queue_manager: connected.queue_manager(),
+            queue,
+            filter: Some(filter.clone()),
+            limit: limit.map(|limit| limit.saturating_sub(written)),
+            export,
+            ..BrowseMessagesRequest::default()
         };
-        let message = Message::new(found.message.take().ok_or(ClientError::UnexpectedAnswer)?);
-        let document = Document::new(&connected, &found, &message, decoding);
-        let output = &mut invocation.output;
-        if export || !output.is_text() {
-            output.record(&document)?;
-        } else {
-            rows.push(document.row());
+        let mut answers = connected.client.dlq().browse_messages(request).await?;
+        let before = (examined, skipped);
+        while let Some(answer) = answers.next().await? {
+            examined = answer.examined.saturating_add(before.0);
+            skipped = answer.skipped.saturating_add(before.1);
+            if let Some(progress) = &mut progress {
+                progress.at(answer.examined, answer.depth);
+            }
+            let Some(mut found) = answer.found else {
+                continue;
+            };
+            let message = Message::new(found.message.take().ok_or(ClientError::UnexpectedAnswer)?);
+            let document = Document::new(&connected, &found, &message, decoding);
+            let output = &mut invocation.output;
+            if export || !output.is_text() {
+                output.record(&document)?;
+            } else {
+                rows.push(document.row());
+            }
+            if rows.len() == ROWS {
+                write_table(output, std::mem::take(&mut rows))?;
+            }
+            written = written.saturating_add(1);
+            invocation.done = Some(format!("{} written", plural(written, "message")));
         }
-        if rows.len() == ROWS {
-            write_table(output, std::mem::take(&mut rows))?;
-        }
-        written = written.saturating_add(1);
-        invocation.done = Some(format!("{} written", plural(written, "message")));
     }
     if !rows.is_empty() {
         write_table(&mut invocation.output, rows)?;

@@ -43,9 +43,9 @@ pub(crate) async fn run(invocation: &mut Invocation, command: DlqCommand) -> Res
             queue,
             filter,
             limit,
-        } => return browse(invocation, &queue, &filter, limit, Decoding::Readable).await,
+        } => return browse(invocation, queue, &filter, limit, Decoding::Readable).await,
         DlqCommand::Export { queue, filter } => {
-            return browse(invocation, &queue, &filter, None, Decoding::Exact).await;
+            return browse(invocation, Some(queue), &filter, None, Decoding::Exact).await;
         }
         DlqCommand::Import { file, to } => {
             return import::run(invocation, &file, to.as_ref()).await;
@@ -248,8 +248,11 @@ fn time(millis: u64) -> String {
 }
 
 /// How long ago, as `3m12s`.
-pub(super) fn age(millis: u64) -> String {
-    let seconds = now().since(Timestamp::from_millis(millis)).as_secs();
+fn age(millis: u64) -> String {
+    span(now().since(Timestamp::from_millis(millis)).as_secs())
+}
+
+pub(super) fn span(seconds: u64) -> String {
     let parts = [(86_400, "d"), (3_600, "h"), (60, "m"), (1, "s")];
     let first = parts.iter().position(|(unit, _)| seconds >= *unit);
     let Some(first) = first else {

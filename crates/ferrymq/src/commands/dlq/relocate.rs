@@ -32,6 +32,7 @@ impl MessageFilter {
     const fn is_empty(&self) -> bool {
         self.id.is_none()
             && self.correl.is_none()
+            && self.trace.is_none()
             && self.origin.is_none()
             && self.reason.is_none()
             && self.cause.is_none()
@@ -58,6 +59,10 @@ impl MessageFilter {
                 (None, Some(format!("({given}) AND {own}")))
             }
         };
+        let of_trace = self
+            .trace
+            .as_ref()
+            .map(|it| it.selector(selector.as_deref()));
         Ok(MoveFilter {
             message_id: self.id.clone(),
             correlation_id: self.correl.clone(),
@@ -69,7 +74,7 @@ impl MessageFilter {
             operation: self.operation.clone(),
             since_ms: since_ms?,
             until_ms: until_ms?,
-            selector,
+            selector: of_trace.or(selector),
             contains: self.contains.clone().map(Bytes::from),
             ..MoveFilter::default()
         })
