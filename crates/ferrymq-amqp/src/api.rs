@@ -2,6 +2,8 @@
 
 use bytes::Bytes;
 use fe2o3_amqp_types::messaging as codec;
+use serde_amqp::Value;
+use serde_amqp::primitives::Symbol;
 
 use crate::{AttachRequest, Credentials, Endpoint, Error, Fault, OpenRequest, Terminus, Verdict};
 
@@ -226,6 +228,14 @@ impl LinkId {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TransactionId(pub(crate) u64);
 
+impl TransactionId {
+    /// The peer knows it as this number in eight bytes, the highest first.
+    #[must_use]
+    pub const fn number(self) -> u64 {
+        self.0
+    }
+}
+
 /// The right and the duty to answer one event. Until it is returned, its message counts against the peer's credit and limits.
 #[derive(Debug, PartialEq, Eq)]
 #[must_use = "return it with Command::Settle"]
@@ -275,6 +285,8 @@ pub enum Outcome {
         /// It is not to be sent on this link again.
         undeliverable_here: bool,
     },
+    /// It was a question to the owner, and this is the answer. The peer gets `modified` with the annotation `x-opt-answer`.
+    Answered(String),
 }
 
 impl Outcome {
@@ -305,6 +317,15 @@ impl Outcome {
                 delivery_failed: Some(failed),
                 undeliverable_here: Some(undeliverable_here),
                 message_annotations: None,
+            }),
+            Self::Answered(text) => codec::Outcome::Modified(codec::Modified {
+                delivery_failed: None,
+                undeliverable_here: None,
+                message_annotations: Some(
+                    [(Symbol::from("x-opt-answer"), Value::String(text))]
+                        .into_iter()
+                        .collect(),
+                ),
             }),
         }
     }

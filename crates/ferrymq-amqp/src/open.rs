@@ -38,8 +38,14 @@ impl OpenRequest {
     /// Whether the peer calls itself Qpid JMS.
     #[must_use]
     pub fn is_qpid_jms(&self) -> bool {
-        let mut properties = self.properties.iter();
-        properties.any(|(name, value)| name == "product" && value == "QpidJMS")
+        self.property("product") == Some("QpidJMS")
+    }
+
+    /// The value of one of its [properties](Self::properties).
+    #[must_use]
+    pub fn property(&self, name: &str) -> Option<&str> {
+        let found = self.properties.iter().find(|(own, _)| own == name);
+        found.map(|(_, value)| value.as_str())
     }
 
     pub(crate) fn from_wire(open: Open) -> Self {
@@ -94,8 +100,16 @@ impl Endpoint {
 }
 
 /// The `open` that accepts a connection.
-pub(crate) fn acceptance(container_id: String, failover: &[Endpoint], limits: &Limits) -> Open {
+pub(crate) fn acceptance(
+    container_id: String,
+    failover: &[Endpoint],
+    further: Vec<(&str, String)>,
+    limits: &Limits,
+) -> Open {
     let mut properties = Fields::new();
+    for (name, text) in further {
+        properties.insert(name.into(), Value::String(text));
+    }
     properties.insert("product".into(), "FerryMQ".into());
     properties.insert("version".into(), env!("CARGO_PKG_VERSION").into());
     if !failover.is_empty() {

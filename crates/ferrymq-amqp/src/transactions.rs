@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use fe2o3_amqp_types::messaging::DeliveryState;
 use fe2o3_amqp_types::primitives::Binary;
 use fe2o3_amqp_types::transaction::{Declare, Discharge};
+use ferrymq_types::ReasonCode;
 
 use crate::error::ROLLBACK;
 use crate::message::{Section, sections};
@@ -125,6 +126,14 @@ impl Transactions {
         self.open.contains_key(&id)
     }
 
+    pub(crate) fn check(&self, id: TransactionId) -> Result<(), Error> {
+        match self.open.get(&id) {
+            Some(it) if it.can_commit() => Ok(()),
+            Some(it) => Err(Error::from_reason(ReasonCode::BACKED_OUT, it.failure())),
+            None => Err(unknown_transaction()),
+        }
+    }
+
     pub(crate) fn remove(&mut self, id: TransactionId) -> Option<Transaction> {
         self.open.remove(&id)
     }
@@ -195,6 +204,8 @@ pub(crate) fn coordinator_outcome(outcome: Outcome, is_qpid_jms: bool) -> Outcom
         }
         Outcome::Accepted | Outcome::Rejected(_) => outcome,
         // Clients take anything but a rejection for success.
-        Outcome::Released | Outcome::Modified { .. } => Outcome::Rejected(None),
+        Outcome::Released | Outcome::Modified { .. } | Outcome::Answered(_) => {
+            Outcome::Rejected(None)
+        }
     }
 }

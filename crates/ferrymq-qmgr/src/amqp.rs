@@ -5,6 +5,8 @@
 //! |---|---|
 //! | `wire` | Moves bytes and time between the socket and the protocol |
 //! | `admission`, `client_ids` | Who may connect, to which queue manager, and with which settings |
+//! | `port` | What differs between `listen.amqp` and `listen.mq` |
+//! | `control` | The requests of the Java library |
 //! | `failover` | Where the other replicas are |
 //! | `group`, `affinity` | Which member of a uniform cluster serves a connection |
 //! | `repeats` | Whether another member has stored a send |
@@ -16,10 +18,12 @@ mod affinity;
 mod bridge;
 mod client_ids;
 mod compatibility;
+mod control;
 mod driver;
 mod failover;
 mod group;
 mod names;
+mod port;
 mod repeats;
 mod request_ids;
 mod vendor_addresses;
@@ -33,6 +37,7 @@ use ferrymq_proto::status::CallError;
 use ferrymq_transport::{Listener, ListenerHandle, PeerInfo, PeerIo};
 use ferrymq_types::ReasonCode;
 use tokio_util::sync::CancellationToken;
+use tonic::transport::server::Router;
 use tracing::{info, warn};
 
 use crate::application::SessionOptions;
@@ -41,11 +46,13 @@ use crate::replication::Replication;
 use crate::security::{Call, Security};
 use crate::text::shorten;
 use admission::{Admission, Gate};
+use affinity::Affinities;
 use bridge::Bridge;
 use client_ids::ClientIds;
 use compatibility::Compatibility;
 use driver::Driver;
 use group::{Groups, Visit};
+use port::Port;
 use wire::Wire;
 
 /// Browsers of a connection.
@@ -70,31 +77,68 @@ struct Server {
     faults: Mutex<(Instant, u32)>,
 }
 
-pub(crate) fn start(
-    listener: Listener,
-    security: &Arc<Security>,
-    replication: &Arc<Replication>,
-) -> ListenerHandle {
-    let host = replication.host().clone();
-    let configured = &host.config().limits;
-    let mut limits = Limits::default();
-    limits.handshake_timeout = configured.handshake_timeout.0;
-    limits.incomplete_bytes_max =
-        usize::try_from(configured.connection_memory.0).unwrap_or(usize::MAX);
-    info!(id = "FMQ9440I", address = %listener.local_addr(), "the AMQP listener is ready");
-    let server = Arc::new(Server {
-        host,
-        gate: Gate::new(security.clone(), replication.clone()),
-        groups: Groups::start(replication),
-        client_ids: Arc::default(),
-        compatibility: Arc::default(),
-        limits,
-        faults: Mutex::new((Instant::now(), 0)),
-    });
-    let (port, shared) = (listener.local_addr().port(), server.clone());
-    let listener =
-        listener.with_channel_lookup(move |_, options| shared.gate.adapt_handshake(port, options));
-    listener.start_streams(move |io, stop| server.clone().serve(io, stop))
+/// What the listeners share.
+pub(crate) struct Servers {
+    security: Arc<Security>,
+    replication: Arc<Replication>,
+    affinities: Arc<Affinities>,
+    client_ids: Arc<ClientIds>,
+    compatibility: Arc<Compatibility>,
+}
+
+impl Servers {
+    pub(crate) fn new(security: &Arc<Security>, replication: &Arc<Replication>) -> Self {
+        let host = replication.host().clone();
+        let affinities = Arc::new(Affinities::new(host.gossip()));
+        let followed = affinities.clone();
+        replication.host().tasks().spawn(async move {
+            tokio::select! {
+                () = followed.follow() => {}
+                () = host.cancelled() => {}
+            }
+        });
+        Self {
+            security: security.clone(),
+            replication: replication.clone(),
+            affinities,
+            client_ids: Arc::default(),
+            compatibility: Arc::default(),
+        }
+    }
+
+    /// Starts `listen.amqp`.
+    pub(crate) fn start(&self, listener: Listener) -> ListenerHandle {
+        info!(id = "FMQ9440I", address = %listener.local_addr(), "the AMQP listener is ready");
+        let server = self.server(Port::Amqp);
+        let (port, shared) = (listener.local_addr().port(), server.clone());
+        let listener = listener
+            .with_channel_lookup(move |_, options| shared.gate.adapt_handshake(port, options));
+        listener.start_streams(move |io, stop| server.clone().serve(io, stop))
+    }
+
+    /// Starts `listen.mq`, whose other clients go to `router`.
+    pub(crate) fn start_beside(&self, listener: Listener, router: Router) -> ListenerHandle {
+        let server = self.server(Port::Mq);
+        listener.start_with_amqp(router, move |io, stop| server.clone().serve(io, stop))
+    }
+
+    fn server(&self, port: Port) -> Arc<Server> {
+        let host = self.replication.host().clone();
+        let configured = &host.config().limits;
+        let mut limits = Limits::default();
+        limits.handshake_timeout = configured.handshake_timeout.0;
+        limits.incomplete_bytes_max =
+            usize::try_from(configured.connection_memory.0).unwrap_or(usize::MAX);
+        Arc::new(Server {
+            host,
+            gate: Gate::new(self.security.clone(), self.replication.clone(), port),
+            groups: Groups::start(&self.replication, port, self.affinities.clone()),
+            client_ids: self.client_ids.clone(),
+            compatibility: self.compatibility.clone(),
+            limits,
+            faults: Mutex::new((Instant::now(), 0)),
+        })
+    }
 }
 
 impl Server {
@@ -146,14 +190,20 @@ impl Server {
         request: &OpenRequest,
     ) -> Result<Driver, Error> {
         let default = self.gate.queue_manager(request.hostname.as_deref());
+        self.gate.check_port(request, default.as_deref())?;
         self.gate.check_case(request, default.as_deref())?;
         let visit = self.groups.visit(request, default.as_deref())?;
         if let Some(visit) = visit.as_ref().filter(|it| it.is_elsewhere()) {
             let member = visit.member();
             let text = "the member for this connection does not run on this node";
-            let error =
-                self.gate
-                    .redirect(peer, call, member, visit.endpoint(member).as_ref(), text);
+            let error = self.gate.redirect(
+                peer,
+                call,
+                request,
+                member,
+                visit.endpoint(member).as_ref(),
+                text,
+            );
             call.wait_before_answer().await;
             return Err(error);
         }
@@ -164,6 +214,7 @@ impl Server {
             settings,
             mut failover,
         } = self.gate.admit(peer, call, request, name).await?;
+        let library = control::Library::greet(request, &caller, wire.connection())?;
         if visit.as_ref().is_some_and(Visit::is_of_group) {
             // The list would replace the addresses of the other members.
             failover.clear();
@@ -200,6 +251,7 @@ impl Server {
             settings,
             compatibility,
             request,
+            library,
             longest.saturating_add(ENVELOPE_BYTES),
         );
         let options = SessionOptions {

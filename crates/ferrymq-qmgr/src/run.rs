@@ -526,13 +526,11 @@ async fn serve(
         None => None,
     };
     let limits = host.memory().sizes().server_limits();
-    let mq = mq.start(router(
-        host,
-        &limits,
-        load_balancer::apply(node.queue_managers(), routes),
-    ));
+    let routes = load_balancer::apply(node.queue_managers(), routes);
+    let servers = amqp::Servers::new(server.security(), node.replication());
+    let mq = servers.start_beside(mq, router(host, &limits, routes));
     let bindings = bindings.map(|(listener, routes)| listener.start(router(host, &limits, routes)));
-    let amqp = amqp.map(|listener| amqp::start(listener, server.security(), node.replication()));
+    let amqp = amqp.map(|listener| servers.start(listener));
     info!(id = "FMQ9043I", mq = %mq.local_addr(), "the node is ready");
     host.set_serving(true);
     host.tasks()

@@ -2,11 +2,13 @@
 
 use std::io;
 use std::sync::{Arc, LazyLock};
+use std::time::Duration;
 
 use ferrymq_tls::{ChannelHint, HandshakeOptions, PeerCertificate, PeerRole, TlsReloader};
 use rustls::server::Acceptor;
 use tokio::net::TcpStream;
 use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::time::timeout;
 use tokio_rustls::LazyConfigAcceptor;
 
 use crate::error::{TlsFault, find_tls};
@@ -19,6 +21,28 @@ use crate::socket::Accepted;
 /// The first byte of every TLS connection: the content type `handshake`.
 const TLS_FIRST_BYTE: u8 = 0x16;
 
+/// The ALPN identifier by which a TLS client asks for AMQP.
+const AMQP: &[u8] = b"amqp";
+
+/// A plain-text client that is silent for so long is taken for an HTTP client, which may wait for the server to speak first.
+const FIRST_BYTE_WAIT: Duration = Duration::from_secs(3);
+
+/// A connection after its handshake.
+pub(crate) struct Established {
+    pub(crate) stream: Box<dyn Stream>,
+    /// The peer has chosen AMQP on a listener that [offers](Handshake::offers_amqp) it.
+    pub(crate) is_amqp: bool,
+}
+
+impl Established {
+    fn new(stream: impl Stream + 'static, is_amqp: bool) -> Self {
+        Self {
+            stream: Box::new(stream),
+            is_amqp,
+        }
+    }
+}
+
 type ChannelLookup = dyn Fn(Option<ChannelHint>, &mut HandshakeOptions) + Send + Sync;
 
 /// A listener's rules for handshakes.
@@ -26,6 +50,8 @@ pub(crate) struct Handshake {
     pub(crate) security: ListenerSecurity,
     pub(crate) options: HandshakeOptions,
     pub(crate) accepts_plain_text: bool,
+    /// Beside HTTP.
+    pub(crate) offers_amqp: bool,
     pub(crate) channel_lookup: Option<Box<ChannelLookup>>,
 }
 
@@ -35,6 +61,7 @@ impl Handshake {
             security,
             options: HandshakeOptions::default(),
             accepts_plain_text: false,
+            offers_amqp: false,
             channel_lookup: None,
         }
     }
@@ -44,7 +71,7 @@ impl Handshake {
         &self,
         accepted: Accepted,
         info: &mut PeerInfo,
-    ) -> Result<Option<Box<dyn Stream>>, RefusalCause> {
+    ) -> Result<Option<Established>, RefusalCause> {
         let tcp = match accepted {
             Accepted::Tcp(tcp) => tcp,
             #[cfg(unix)]
@@ -55,13 +82,14 @@ impl Handshake {
                     gid: peer.gid(),
                     pid: peer.pid(),
                 });
-                return Ok(Some(Box::new(info.meter.attach(stream))));
+                return Ok(Some(Established::new(info.meter.attach(stream), false)));
             }
         };
         tcp.set_nodelay(true).map_err(RefusalCause::Io)?;
         info.local_address = tcp.local_addr().ok();
         let ListenerSecurity::Tls(reloader) = &self.security else {
-            return Ok(Some(Box::new(info.meter.attach(tcp))));
+            let is_amqp = self.offers_amqp && begins_amqp(&tcp).await;
+            return Ok(Some(Established::new(info.meter.attach(tcp), is_amqp)));
         };
         let mut first = [0];
         // Some load balancers end their check with a reset.
@@ -69,7 +97,7 @@ impl Handshake {
             return Ok(None);
         }
         if self.accepts_plain_text && first != [TLS_FIRST_BYTE] {
-            return Ok(Some(Box::new(info.meter.attach(tcp))));
+            return Ok(Some(Established::new(info.meter.attach(tcp), false)));
         }
         self.tls(tcp, reloader, info).await.map(Some)
     }
@@ -79,7 +107,7 @@ impl Handshake {
         tcp: TcpStream,
         reloader: &TlsReloader,
         info: &mut PeerInfo,
-    ) -> Result<Box<dyn Stream>, RefusalCause> {
+    ) -> Result<Established, RefusalCause> {
         let start = LazyConfigAcceptor::new(Acceptor::default(), info.meter.attach(tcp))
             .await
             .map_err(tls_cause)?;
@@ -89,14 +117,20 @@ impl Handshake {
             if let Some(lookup) = &self.channel_lookup {
                 lookup(ChannelHint::of(&hello), &mut options);
             }
-            let (config, label) = identity.server_config_for(&hello, options);
+            let (mut config, label) = identity.server_config_for(&hello, options);
+            if self.offers_amqp {
+                Arc::make_mut(&mut config)
+                    .alpn_protocols
+                    .push(AMQP.to_vec());
+            }
             info.sni = hello.server_name().map(Arc::from);
             info.certificate_label = label.map(Arc::from);
             config
         };
         let stream = start.into_stream(config).await.map_err(tls_cause)?;
         let session = stream.get_ref().1;
-        if !self.options.http1 && session.alpn_protocol() != Some(b"h2") {
+        let is_amqp = session.alpn_protocol() == Some(AMQP);
+        if !self.options.http1 && !is_amqp && session.alpn_protocol() != Some(b"h2") {
             return Err(RefusalCause::Tls(TlsFault::NoHttp2));
         }
         if let Some(chain) = session.peer_certificates()
@@ -111,8 +145,15 @@ impl Handshake {
         info.cipher_suite = session
             .negotiated_cipher_suite()
             .and_then(|suite| suite.suite().as_str());
-        Ok(Box::new(stream))
+        Ok(Established::new(stream, is_amqp))
     }
+}
+
+/// AMQP begins with its name, and HTTP/2 with `PRI`.
+async fn begins_amqp(tcp: &TcpStream) -> bool {
+    let mut first = [0];
+    let peeked = timeout(FIRST_BYTE_WAIT, tcp.peek(&mut first)).await;
+    matches!(peeked, Ok(Ok(1))) && first == *b"A"
 }
 
 /// The threads that run handshakes, so that a flood of signatures does not delay established connections. They use at most half

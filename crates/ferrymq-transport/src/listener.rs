@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::transport::server::Router;
 
 use crate::error::{ListenError, TlsFault};
-use crate::handshake::Handshake;
+use crate::handshake::{Established, Handshake};
 use crate::keepalive::Keepalive;
 use crate::limits::{ACCEPT_PAUSE, CONNECTIONS_PER_ADDRESS_MAX, HTTP1_IDLE_TIMEOUT, ServerLimits};
 use crate::peer::{PeerInfo, PeerIo};
@@ -141,6 +141,8 @@ struct Shared {
     cut: CancellationToken,
     /// Whether its peers must speak HTTP.
     is_http: bool,
+    /// Takes the peers that have chosen AMQP instead.
+    amqp: Option<mpsc::Sender<io::Result<PeerIo>>>,
 }
 
 impl fmt::Debug for Listener {
@@ -202,6 +204,7 @@ impl Listener {
             refusals: None,
             cut: CancellationToken::new(),
             is_http: true,
+            amqp: None,
         };
         Self {
             socket,
@@ -287,6 +290,16 @@ impl Listener {
         router: Router,
         shutdown: CancellationToken,
     ) -> Result<(), tonic::transport::Error> {
+        self.serve_beside(router, shutdown, async {}).await
+    }
+
+    /// No connection is cut before `streams` has ended too, or the grace period has.
+    async fn serve_beside(
+        self,
+        router: Router,
+        shutdown: CancellationToken,
+        streams: impl Future<Output = ()>,
+    ) -> Result<(), tonic::transport::Error> {
         let Self { socket, shared, .. } = self;
         let (ready, incoming) = mpsc::channel(READY_MAX);
         let cut = shared.cut.clone();
@@ -305,7 +318,7 @@ impl Listener {
             stop.cancel();
             served
         };
-        let mut both = Box::pin(async { tokio::join!(accept, serve).1 });
+        let mut both = Box::pin(async { tokio::join!(accept, serve, streams).1 });
         let end_of_grace = async {
             shutdown.cancelled().await;
             sleep(grace).await;
@@ -325,6 +338,27 @@ impl Listener {
         self.spawn(|listener, shutdown| listener.serve(router, shutdown))
     }
 
+    /// As [`start`](Self::start), but AMQP clients go to `serve`, as with [`start_streams`](Self::start_streams). They are known by the
+    /// ALPN identifier `amqp`, or without TLS by their first byte.
+    #[must_use]
+    pub fn start_with_amqp<F>(
+        mut self,
+        router: Router,
+        serve: impl Fn(PeerIo, CancellationToken) -> F + Send + 'static,
+    ) -> ListenerHandle
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let (ready, incoming) = mpsc::channel(READY_MAX);
+        self.shared.amqp = Some(ready);
+        self.shared.handshake.offers_amqp = true;
+        let grace = self.shared.limits.shutdown_grace;
+        self.spawn(move |listener, shutdown| {
+            let streams = serve_streams(incoming, serve, shutdown.clone(), grace);
+            listener.serve_beside(router, shutdown, streams)
+        })
+    }
+
     /// Serves a protocol other than HTTP, with a task for each connection. `serve` keeps its own deadlines, and should end when
     /// its token is cancelled; after the grace period it is dropped.
     #[must_use]
@@ -339,25 +373,9 @@ impl Listener {
         self.with_http1().spawn(|listener, shutdown| async move {
             let Self { socket, shared, .. } = listener;
             let grace = shared.limits.shutdown_grace;
-            let (ready, mut incoming) = mpsc::channel(READY_MAX);
+            let (ready, incoming) = mpsc::channel(READY_MAX);
             let accept = accept_loop(socket, Arc::new(shared), ready, shutdown.clone());
-            let dispatch = async move {
-                let mut tasks = JoinSet::new();
-                loop {
-                    tokio::select! {
-                        Some(_) = tasks.join_next() => {}
-                        next = incoming.recv() => match next {
-                            Some(Ok(io)) => drop(tasks.spawn(serve(io, shutdown.child_token()))),
-                            Some(Err(_)) | None => break,
-                        },
-                    }
-                }
-                let all_ended = async { while tasks.join_next().await.is_some() {} };
-                if timeout(grace, all_ended).await.is_err() {
-                    tasks.shutdown().await;
-                }
-            };
-            tokio::join!(accept, dispatch);
+            tokio::join!(accept, serve_streams(incoming, serve, shutdown, grace));
             Ok(())
         })
     }
@@ -445,6 +463,31 @@ impl Drop for ListenerHandle {
     }
 }
 
+/// Runs a task for each connection until no more come, and then for the grace period.
+async fn serve_streams<F>(
+    mut incoming: mpsc::Receiver<io::Result<PeerIo>>,
+    serve: impl Fn(PeerIo, CancellationToken) -> F,
+    shutdown: CancellationToken,
+    grace: Duration,
+) where
+    F: Future<Output = ()> + Send + 'static,
+{
+    let mut tasks = JoinSet::new();
+    loop {
+        tokio::select! {
+            Some(_) = tasks.join_next() => {}
+            next = incoming.recv() => match next {
+                Some(Ok(io)) => drop(tasks.spawn(serve(io, shutdown.child_token()))),
+                Some(Err(_)) | None => break,
+            },
+        }
+    }
+    let all_ended = async { while tasks.join_next().await.is_some() {} };
+    if timeout(grace, all_ended).await.is_err() {
+        tasks.shutdown().await;
+    }
+}
+
 /// Accepts until told to stop. No error of accept or of a handshake ends it.
 async fn accept_loop(
     socket: Socket,
@@ -519,15 +562,19 @@ async fn establish(
     let refused = |cause| Refusal { address, cause };
     let deadline = shared.limits.handshake_deadline;
     let mut info = PeerInfo::new(address, None, shared.cut.child_token());
-    let mut stream = match timeout(deadline, shared.handshake.run(accepted, &mut info)).await {
-        Ok(Ok(Some(stream))) => stream,
+    let Established {
+        mut stream,
+        is_amqp,
+    } = match timeout(deadline, shared.handshake.run(accepted, &mut info)).await {
+        Ok(Ok(Some(established))) => established,
         Ok(Ok(None)) => return Ok(()),
         Ok(Err(cause)) => return Err(refused(cause)),
         Err(_) => return Err(refused(RefusalCause::HandshakeTimeout(deadline))),
     };
     let registration = shared.registry.register(PeerRole::Client, info.clone());
     let idle_timeout = shared.handshake.options.http1.then_some(HTTP1_IDLE_TIMEOUT);
-    if shared.is_http {
+    let is_http = shared.is_http && !is_amqp;
+    if is_http {
         // A browser that vanishes is not worth a warning.
         let logged_as = idle_timeout.is_none().then(|| info.clone());
         stream = Box::new(Keepalive::server(stream, &info, &shared.limits).logged_as(logged_as));
@@ -540,9 +587,10 @@ async fn establish(
         slot,
         registration,
     );
-    if !shared.is_http {
+    if !is_http {
         io.remove_http_deadlines();
     }
+    let ready = shared.amqp.as_ref().filter(|_| is_amqp).unwrap_or(&ready);
     // The receiver is gone only when the listener stops, and then this connection is too late.
     if ready.send(Ok(io)).await.is_ok() {
         shared.stats.established.fetch_add(1, Ordering::Relaxed);

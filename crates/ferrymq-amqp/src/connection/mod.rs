@@ -20,7 +20,7 @@ use crate::transactions::Transactions;
 use crate::wire::{Frame, Layer, Reader, Writer, decode};
 use crate::{
     Command, CommandError, Credentials, Ending, Error, Event, Fault, Limits, LinkId, Mechanism,
-    OpenRequest, Verdict, open,
+    OpenRequest, TransactionId, Verdict, open,
 };
 
 /// Room for events that is kept while there are none.
@@ -61,6 +61,8 @@ pub struct Connection {
     timers: Timers,
     sessions: Sessions,
     shared: Shared,
+    /// For our `open`.
+    properties: Vec<(&'static str, String)>,
 }
 
 impl Connection {
@@ -74,6 +76,7 @@ impl Connection {
             sasl: Exchange::new(mechanisms),
             timers: Timers::new(&limits, now),
             sessions: Sessions::default(),
+            properties: Vec::new(),
             shared: Shared {
                 limits,
                 writer: Writer::new(),
@@ -125,6 +128,19 @@ impl Connection {
     pub fn set_idle_timeout(&mut self, timeout: Option<Duration>) {
         self.shared.limits.idle_timeout = timeout;
         self.timers.set_idle_timeout(timeout);
+    }
+
+    /// Adds a connection property. Call it before [`Command::Open`], which tells the peer.
+    pub fn add_property(&mut self, name: &'static str, value: String) {
+        self.properties.push((name, value));
+    }
+
+    /// Checks that a transaction is open, and that all its work so far has been reported and none refused.
+    ///
+    /// # Errors
+    /// What its commit would be rejected with.
+    pub fn check_transaction(&self, transaction: TransactionId) -> Result<(), Error> {
+        self.shared.transactions.check(transaction)
     }
 
     /// The input has ended. Frames that were received before are still handled.
@@ -221,7 +237,8 @@ impl Connection {
                 },
                 Phase::OwnerOpen,
             ) => {
-                let open = open::acceptance(container_id, &failover, &shared.limits);
+                let properties = std::mem::take(&mut self.properties);
+                let open = open::acceptance(container_id, &failover, properties, &shared.limits);
                 shared.writer.frame(0, &open);
                 if !shared.writer.has_overflowed() {
                     self.timers.opened();

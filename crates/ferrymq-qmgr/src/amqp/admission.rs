@@ -13,6 +13,7 @@ use ferrymq_transport::PeerInfo;
 use ferrymq_types::{ChannelName, QueueManagerName, QueueName, ReasonCode};
 
 use super::failover::{active_replica, other_replicas};
+use super::port::{Port, named_channel};
 use super::{error_of, try_again};
 use crate::application::{Admitted, Applications, Caller, OptionNames};
 use crate::channel_tls;
@@ -49,14 +50,16 @@ pub(super) struct Admission {
 
 #[derive(Debug)]
 pub(super) struct Gate {
+    port: Port,
     security: Arc<Security>,
     replication: Arc<Replication>,
     applications: Applications,
 }
 
 impl Gate {
-    pub(super) fn new(security: Arc<Security>, replication: Arc<Replication>) -> Self {
+    pub(super) fn new(security: Arc<Security>, replication: Arc<Replication>, port: Port) -> Self {
         Self {
+            port,
             applications: Applications::new(
                 security.clone(),
                 replication.clone(),
@@ -133,7 +136,8 @@ impl Gate {
         .await;
         let call = call.map_err(|_| Verdict::Unavailable)?;
         let present = self.replication.queue_managers().present();
-        if refuse_credentials(&self.security, &present, &call, peer) {
+        // On `listen.mq` that also depends on the channel, which is not named yet.
+        if self.port == Port::Amqp && refuse_credentials(&self.security, &present, &call, peer) {
             call.wait_before_answer().await;
             return Err(Verdict::Refused);
         }
@@ -151,13 +155,13 @@ impl Gate {
             call,
             peer: Some(peer),
             os_user: None,
-            channel: None,
+            channel: named_channel(request),
             application: &request.container_id,
         };
         let name = name.ok_or_else(|| {
             try_again("this node has no default queue manager; name one as the virtual host, as in amqp.vhost=QM1")
         })?;
-        let refusal = |error| self.refusal(peer, call, &name, &error);
+        let refusal = |error| self.refusal(peer, call, request, &name, &error);
         let admitted = self
             .applications
             .admit(name.as_str(), arrival)
@@ -168,7 +172,10 @@ impl Gate {
         Ok(Admission {
             caller: self.applications.connect(admitted).await.map_err(refusal)?,
             settings,
-            failover: other_replicas(&self.replication, &name),
+            failover: match self.port {
+                Port::Amqp => other_replicas(&self.replication, &name),
+                Port::Mq => Vec::new(),
+            },
         })
     }
 
@@ -233,11 +240,31 @@ impl Gate {
         Err(Error::from_reason(ReasonCode::Q_MGR_NAME_ERROR, &text))
     }
 
+    /// Refuses a client of the other listener. The Java library's virtual host is a group or an exact name, never that of a machine.
+    pub(super) fn check_port(
+        &self,
+        request: &OpenRequest,
+        chosen: Option<&QueueManager>,
+    ) -> Result<(), Error> {
+        self.port.check(request)?;
+        let given = request.hostname.as_deref().unwrap_or_default();
+        if self.port == Port::Amqp
+            || given.starts_with('*')
+            || chosen.is_some_and(|it| it.attributes.name.as_str() == given)
+        {
+            return Ok(());
+        }
+        let text =
+            format!("this cluster has no queue manager {given}; check the name and the CCDT");
+        Err(Error::from_reason(ReasonCode::Q_MGR_NAME_ERROR, &text))
+    }
+
     /// Qpid JMS gives up for good on a security error. Every other refusal may pass, or may not apply at the client's next address.
     fn refusal(
         &self,
         peer: &PeerInfo,
         call: &Call,
+        request: &OpenRequest,
         name: &QueueManagerName,
         error: &CallError,
     ) -> Error {
@@ -250,8 +277,15 @@ impl Gate {
         // The error's own text and address are for gRPC clients.
         let standby =
             Error::from_reason(error.reason, &format!("{name} is active on another node"));
-        let active = active_replica(&self.replication, name);
-        self.redirect(peer, call, name, active.as_ref(), standby.description())
+        let active = active_replica(&self.replication, name, self.port);
+        self.redirect(
+            peer,
+            call,
+            request,
+            name,
+            active.as_ref(),
+            standby.description(),
+        )
     }
 
     /// Sends a client that is not admitted yet to the node of a queue manager. A refusal is not final, because this node's definitions may be old.
@@ -259,6 +293,7 @@ impl Gate {
         &self,
         peer: &PeerInfo,
         call: &Call,
+        request: &OpenRequest,
         name: &QueueManagerName,
         to: Option<&Endpoint>,
         text: &str,
@@ -266,7 +301,14 @@ impl Gate {
         let Some(to) = to else {
             return try_again(text);
         };
-        match authorize_redirect(&self.security, name, to.port, call, peer) {
+        match authorize_redirect(
+            &self.security,
+            name,
+            to.port,
+            named_channel(request),
+            call,
+            peer,
+        ) {
             Ok(()) => Error::redirect(to, text),
             Err(refusal) => try_again(error_of(&refusal).description()),
         }

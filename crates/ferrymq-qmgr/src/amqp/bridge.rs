@@ -12,6 +12,7 @@ mod moves;
 mod presenter;
 mod presettled;
 mod puts;
+mod requests;
 mod settlement;
 mod wind_down;
 
@@ -27,6 +28,7 @@ use ferrymq_types::{QueueName, ReasonCode, UnitOfWorkId};
 
 use super::admission::Settings;
 use super::compatibility::{Caveat, Compatibility};
+use super::control::{Library, Question};
 use super::{error_of, is_outage, repeats, tell, try_again};
 use crate::application::{Answer, Call, Caller, call_error};
 use crate::ids;
@@ -65,6 +67,9 @@ pub(super) struct Bridge {
     compatibility: Arc<Compatibility>,
     client_id: String,
     is_qpid_jms: bool,
+    library: Option<Library>,
+    /// They wait to be submitted. The credit of their links limits them.
+    questions: Vec<(Question, Receipt)>,
     jms_sessions: JmsSessions,
     message_size_max: u32,
     calls: Calls,
@@ -94,6 +99,7 @@ impl Bridge {
         settings: Settings,
         compatibility: Arc<Compatibility>,
         request: &OpenRequest,
+        library: Option<Library>,
         message_size_max: u32,
     ) -> Self {
         Self {
@@ -101,6 +107,8 @@ impl Bridge {
             compatibility,
             client_id: request.container_id.clone(),
             is_qpid_jms: request.is_qpid_jms(),
+            library,
+            questions: Vec::new(),
             jms_sessions: JmsSessions::default(),
             message_size_max,
             calls: Calls::default(),
@@ -139,6 +147,12 @@ impl Bridge {
         match event {
             Event::AttachRequested(request) => self.attach(peer, *request),
             Event::Detached { link, ending } => self.detached(peer, link, &ending),
+            Event::Received {
+                link,
+                payload,
+                transaction,
+                receipt,
+            } if self.is_control(link) => self.requested(peer, &payload, transaction, receipt),
             Event::Received {
                 link,
                 payload,
@@ -189,16 +203,7 @@ impl Bridge {
                 transaction,
                 commit,
                 receipt,
-            } => match self.units.remove(&transaction) {
-                None => peer.settle(receipt, Outcome::Accepted),
-                Some(id) if commit => self
-                    .calls
-                    .ask(Call::Commit(id), Pending::Commit(id, receipt)),
-                Some(id) => self.calls.ask(
-                    Call::BackOut(id, None),
-                    Pending::Rollback(id, Some(receipt)),
-                ),
-            },
+            } => self.discharged(peer, transaction, commit, receipt),
             Event::Abandoned(transaction) => {
                 if let Some(id) = self.units.remove(&transaction) {
                     let cause = self.refusals.get(&id).map(|refusal| {
@@ -215,6 +220,26 @@ impl Bridge {
         }
         if ends_transaction {
             self.return_unjoined();
+        }
+    }
+
+    fn discharged(
+        &mut self,
+        peer: &mut Peer<'_>,
+        transaction: TransactionId,
+        commit: bool,
+        receipt: Receipt,
+    ) {
+        let cause = self.calls.take_cause();
+        match self.units.remove(&transaction) {
+            None => peer.settle(receipt, Outcome::Accepted),
+            Some(id) if commit => self
+                .calls
+                .ask(Call::Commit(id), Pending::Commit(id, receipt)),
+            Some(id) => self.calls.ask(
+                Call::BackOut(id, cause),
+                Pending::Rollback(id, Some(receipt)),
+            ),
         }
     }
 
@@ -267,7 +292,12 @@ impl Bridge {
             return Ok(());
         }
         match (pending, failure) {
-            (Pending::Put { receipt, .. } | Pending::Commit(_, receipt), None) => {
+            (
+                Pending::Put { receipt, .. }
+                | Pending::Commit(_, receipt)
+                | Pending::EndBranch(receipt),
+                None,
+            ) => {
                 peer.settle(receipt, Outcome::Accepted);
             }
             (Pending::Put { unit, receipt }, Some(error)) => {
@@ -284,6 +314,7 @@ impl Bridge {
                 });
                 peer.settle(receipt, Outcome::Rejected(Some(error)));
             }
+            (Pending::EndBranch(receipt), error) => peer.settle(receipt, Outcome::Rejected(error)),
             (Pending::Rollback(id, receipt), _) => {
                 self.refusals.remove(&id);
                 if let Some(receipt) = receipt {
@@ -405,7 +436,10 @@ impl Bridge {
         if let Some(id) = self.units.get(&transaction) {
             return Ok(*id);
         }
-        let id = ids::random_unit_of_work().map_err(|why| refused(caller, why))?;
+        let id = match self.library {
+            Some(library) => library.unit(transaction),
+            None => ids::random_unit_of_work().map_err(|why| refused(caller, why))?,
+        };
         // If this fails, so do the calls in it, and then its commit.
         self.calls.tell(Call::Begin(Some(id)));
         self.units.insert(transaction, id);

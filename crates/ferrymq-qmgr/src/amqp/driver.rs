@@ -32,7 +32,8 @@ const LAST_SENDS_WAIT: Duration = Duration::from_secs(10);
 /// The way of calls to the session. Answers must be taken while it is busy, because they make room for calls.
 enum Sink {
     Idle(CallSink),
-    Busy(BoxFuture<'static, Result<CallSink, Failure>>),
+    /// It returns with the answers to the Java library's questions.
+    Busy(BoxFuture<'static, Result<(CallSink, Vec<Command>), Failure>>),
     Closed,
 }
 
@@ -128,7 +129,7 @@ impl Driver {
         if self.phase == Phase::Open && !self.bridge.is_leaving() {
             self.bridge.serve_consumers(&mut peer);
         }
-        progress |= self.submit(wire.has_ended(), cx)?;
+        progress |= self.submit(wire, cx)?;
         progress |= wire.write(cx);
         self.count(wire, events);
         Ok(progress || events > 0)
@@ -245,36 +246,50 @@ impl Driver {
     }
 
     /// Hands the bridge's calls to the session. After the last ones it closes the way.
-    fn submit(&mut self, has_ended: bool, cx: &mut Context<'_>) -> Result<bool, Option<Error>> {
+    fn submit(&mut self, wire: &mut Wire, cx: &mut Context<'_>) -> Result<bool, Option<Error>> {
         let mut busy = match std::mem::replace(&mut self.sink, Sink::Closed) {
             Sink::Closed => return Ok(false),
             Sink::Busy(busy) => busy,
-            Sink::Idle(mut sink) => match self.bridge.take_calls() {
-                mut calls if !calls.is_empty() => {
-                    let first_sends = self.bridge.take_first_sends();
-                    Box::pin(async move {
-                        if let Some((repeats, numbers)) = first_sends {
-                            Box::pin(repeats.check(sink.caller(), &numbers, &mut calls)).await;
-                        }
-                        sink.submit(calls.into_iter()).await.map(|()| sink)
-                    })
+            Sink::Idle(mut sink) => {
+                match (self.bridge.take_calls(), self.bridge.take_questions()) {
+                    (mut calls, questions) if !(calls.is_empty() && questions.is_empty()) => {
+                        let first_sends = self.bridge.take_first_sends();
+                        Box::pin(async move {
+                            if let Some((repeats, numbers)) = first_sends {
+                                Box::pin(repeats.check(sink.caller(), &numbers, &mut calls)).await;
+                            }
+                            sink.submit(calls.into_iter()).await?;
+                            let mut answers = Vec::new();
+                            for (question, receipt) in questions {
+                                let outcome = Box::pin(question.answer(sink.caller())).await;
+                                answers.push(Command::Settle { receipt, outcome });
+                            }
+                            Ok::<_, Failure>((sink, answers))
+                        })
+                    }
+                    _ if self.phase == Phase::Closing => {
+                        sink.close();
+                        return Ok(true);
+                    }
+                    // Its units of work are backed out when the driver ends.
+                    _ if wire.has_ended() && !sink.has_parked_puts() => return Err(None),
+                    _ if self.phase == Phase::Stopping => return Ok(true),
+                    _ => {
+                        self.sink = Sink::Idle(sink);
+                        return Ok(false);
+                    }
                 }
-                _ if self.phase == Phase::Closing => {
-                    sink.close();
-                    return Ok(true);
-                }
-                // Its units of work are backed out when the driver ends.
-                _ if has_ended && !sink.has_parked_puts() => return Err(None),
-                _ if self.phase == Phase::Stopping => return Ok(true),
-                _ => {
-                    self.sink = Sink::Idle(sink);
-                    return Ok(false);
-                }
-            },
+            }
         };
         self.sink = match busy.as_mut().poll(cx) {
             Poll::Pending => Sink::Busy(busy),
-            Poll::Ready(sink) => Sink::Idle(sink.map_err(|_| try_again(STOPPED))?),
+            Poll::Ready(submitted) => {
+                let (sink, answers) = submitted.map_err(|_| try_again(STOPPED))?;
+                for answer in answers {
+                    tell(wire.connection(), answer);
+                }
+                Sink::Idle(sink)
+            }
         };
         Ok(matches!(self.sink, Sink::Idle(_)))
     }

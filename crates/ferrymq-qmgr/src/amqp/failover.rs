@@ -3,17 +3,23 @@
 use ferrymq_amqp::Endpoint;
 use ferrymq_types::QueueManagerName;
 
+use super::port::Port;
 use crate::replication::{ReplicaStatus, Replication};
 
 /// `None` in an election, or if the address is unknown.
 pub(super) fn active_replica(
     replication: &Replication,
     name: &QueueManagerName,
+    port: Port,
 ) -> Option<Endpoint> {
     let status = replication.status(name)?;
     let active = status.active?;
     let mut replicas = status.replicas.iter();
-    endpoint(replicas.find(|it| it.node == active && it.connected)?, name)
+    endpoint(
+        replicas.find(|it| it.node == active && it.connected)?,
+        name,
+        port,
+    )
 }
 
 /// Qpid JMS replaces the addresses of its URL with these. A wrong or partial list would strand it, so there is one only if the operator
@@ -28,13 +34,15 @@ pub(super) fn other_replicas(replication: &Replication, name: &QueueManagerName)
         .replicas
         .iter()
         .filter(|it| it.node != config.node.name);
-    let known: Option<_> = others.map(|replica| endpoint(replica, name)).collect();
+    let known: Option<_> = others
+        .map(|replica| endpoint(replica, name, Port::Amqp))
+        .collect();
     known.unwrap_or_default()
 }
 
 /// Its virtual host names the queue manager, because that node's default may be another.
-fn endpoint(replica: &ReplicaStatus, name: &QueueManagerName) -> Option<Endpoint> {
-    let address = replica.amqp_address.as_ref()?;
+fn endpoint(replica: &ReplicaStatus, name: &QueueManagerName, port: Port) -> Option<Endpoint> {
+    let address = port.address_of(replica)?;
     let mut endpoint = Endpoint::new(&address.host, address.port);
     endpoint.hostname = name.to_string();
     Some(endpoint)

@@ -17,6 +17,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::affinity::{Affinities, Affinity, PUBLISHED_MAX};
 use super::client_ids::is_generated;
+use super::port::Port;
 use super::repeats::{Origin, Repeats};
 use super::{error_of, try_again};
 use crate::balancing::refuses_clients;
@@ -24,8 +25,7 @@ use crate::engine_thread::handle::QueueManagerHandle;
 use crate::homes::Homes;
 use crate::replication::Replication;
 
-/// The gossip topic. Its keys are the members that run, and its values [`OPEN`] or `draining`, a blank, and the AMQP address.
-const TOPIC: &str = "amqp";
+/// The keys of a [`Port::topic`] are the members that run. Its values are this or `draining`, a blank, and the listener's address.
 const OPEN: &str = "open";
 
 const ROUND_INTERVAL: Duration = Duration::from_millis(500);
@@ -43,7 +43,8 @@ const SETTLED_AFTER: Duration = Duration::from_secs(30);
 #[derive(Debug)]
 pub(super) struct Groups {
     replication: Arc<Replication>,
-    affinities: Affinities,
+    port: Port,
+    affinities: Arc<Affinities>,
     running: watch::Receiver<Entries>,
     /// The members that run nowhere, and since when.
     down: Mutex<BTreeMap<QueueManagerName, Instant>>,
@@ -66,19 +67,23 @@ pub(super) struct Visit {
 }
 
 impl Groups {
-    pub(super) fn start(replication: &Arc<Replication>) -> Arc<Self> {
+    pub(super) fn start(
+        replication: &Arc<Replication>,
+        port: Port,
+        affinities: Arc<Affinities>,
+    ) -> Arc<Self> {
         let host = replication.host();
         let groups = Arc::new(Self {
             replication: replication.clone(),
-            affinities: Affinities::new(host.gossip()),
-            running: host.gossip().watch(TOPIC),
+            port,
+            affinities,
+            running: host.gossip().watch(port.topic()),
             down: Mutex::default(),
         });
         let shared = groups.clone();
         host.tasks().spawn(async move {
             tokio::select! {
                 () = shared.announce() => {}
-                () = shared.affinities.follow() => {}
                 () = shared.replication.host().cancelled() => {}
             }
         });
@@ -97,8 +102,9 @@ impl Groups {
         let mut announced = BTreeSet::new();
         loop {
             let before = std::mem::take(&mut announced);
-            let address = host
-                .amqp_address()
+            let address = self
+                .port
+                .own_address(host)
                 .map(|it| it.to_string())
                 .unwrap_or_default();
             for local in self.replication.queue_managers().all_local() {
@@ -109,13 +115,16 @@ impl Groups {
                         OPEN
                     };
                     let name = local.handle.name().to_string();
-                    host.gossip()
-                        .publish(TOPIC, &name, Some(format!("{state} {address}").into()));
+                    host.gossip().publish(
+                        self.port.topic(),
+                        &name,
+                        Some(format!("{state} {address}").into()),
+                    );
                     announced.insert(name);
                 }
             }
             for name in before.difference(&announced) {
-                host.gossip().publish(TOPIC, name, None);
+                host.gossip().publish(self.port.topic(), name, None);
             }
             self.note_outages();
             self.affinities.sweep();

@@ -137,7 +137,7 @@ pub(super) struct Applicant {
     pub(super) peer: PeerInfo,
     /// The channel that it names or that its port selects, if any.
     pub(super) channel: String,
-    /// AMQP clients use only AMQP channels, and no other client does.
+    /// Clients of `listen.amqp` use only AMQP channels, and no other client does.
     pub(super) is_amqp: bool,
     /// Its identity without credentials.
     pub(super) own: Arc<Principal>,

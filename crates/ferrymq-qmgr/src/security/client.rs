@@ -36,7 +36,7 @@ pub(crate) struct Arrival<'a> {
     pub(crate) peer: Option<&'a PeerInfo>,
     /// The operating-system user of a bindings connection.
     pub(crate) os_user: Option<&'a User>,
-    /// An AMQP client names none: its listener's port selects one.
+    /// A client of `listen.amqp` names none: the port selects one.
     pub(crate) channel: Option<&'a str>,
     pub(crate) application: &'a str,
 }
@@ -127,7 +127,8 @@ pub(crate) fn authorize_client(
         None => Principal::of_peer(peer, &security.certificate_roles),
     };
     let is_amqp = call.origin().interface == Interface::Amqp;
-    let channel = if is_amqp {
+    let has_amqp_channel = is_amqp && arrival.channel.is_none();
+    let channel = if has_amqp_channel {
         amqp_channel(security, handle, call, peer)?
     } else {
         // One byte more than a name can have, so that a longer name matches no channel.
@@ -147,7 +148,7 @@ pub(crate) fn authorize_client(
     let applicant = Applicant {
         peer: peer.clone(),
         channel,
-        is_amqp,
+        is_amqp: has_amqp_channel,
         own: Arc::new(own),
         credentials,
     };
@@ -201,7 +202,8 @@ fn amqp_applicant(
     }
 }
 
-/// Lets an AMQP client learn where a queue manager runs, if its definitions admit the client at `port`, its listener there.
+/// Lets an AMQP client learn where a queue manager runs, if its definitions admit the client at `port`, its listener there, or
+/// on the server-connection channel that it has `named`.
 ///
 /// # Errors
 /// 2035, which is logged and audited.
@@ -209,6 +211,7 @@ pub(crate) fn authorize_redirect(
     security: &Security,
     name: &QueueManagerName,
     port: u16,
+    named: Option<&str>,
     call: &Call,
     peer: &PeerInfo,
 ) -> Result<(), CallError> {
@@ -228,7 +231,12 @@ pub(crate) fn authorize_redirect(
     );
     let mut channel = channels.pop();
     loop {
-        let applicant = amqp_applicant(security, channel, call, peer);
+        let mut applicant = amqp_applicant(security, channel, call, peer);
+        if let Some(named) = named {
+            applicant.channel = shorten(named, ChannelName::LENGTH_MAX + 1);
+            applicant.is_amqp = false;
+            channels.clear();
+        }
         let Err(denial) = admit_elsewhere(&applicant, &objects) else {
             return Ok(());
         };

@@ -1,6 +1,7 @@
 //! The calls of a connection: those that wait to be submitted, and what their answers are for.
 
 use ferrymq_amqp::{LinkId, Outcome, Receipt};
+use ferrymq_engine::BackOutCause;
 use ferrymq_types::{Sequence, UnitOfWorkId};
 use rustc_hash::FxHashMap;
 
@@ -28,7 +29,9 @@ pub(super) enum Pending {
     Join(Joining),
     /// The removal of messages that a presettled consumer is about to be sent.
     Remove(LinkId),
+    /// Or a prepare.
     Commit(UnitOfWorkId, Receipt),
+    EndBranch(Receipt),
     Rollback(UnitOfWorkId, Option<Receipt>),
 }
 
@@ -51,6 +54,8 @@ pub(super) struct Calls {
     pending: FxHashMap<u64, Pending>,
     /// Declares that are answered with the commit of this number.
     declares: FxHashMap<u64, Receipt>,
+    /// Why the deliveries of a session fail, if its client has said so.
+    causes: FxHashMap<u16, Box<BackOutCause>>,
 }
 
 impl Calls {
@@ -80,6 +85,28 @@ impl Calls {
         if std::mem::replace(&mut self.lane, session) != session {
             self.tell(Call::Lane(session));
         }
+    }
+
+    /// Explains the following failures of the current session.
+    pub(super) fn set_cause(&mut self, text: Option<String>) {
+        self.forget_cause(self.lane);
+        if let Some(text) = text {
+            let cause = BackOutCause {
+                text,
+                ..BackOutCause::backed_out()
+            };
+            self.causes.insert(self.lane, Box::new(cause));
+        }
+    }
+
+    pub(super) fn take_cause(&mut self) -> Option<Box<BackOutCause>> {
+        self.end_settling();
+        self.causes.remove(&self.lane)
+    }
+
+    pub(super) fn forget_cause(&mut self, session: u16) {
+        self.end_settling();
+        self.causes.remove(&session);
     }
 
     /// Keeps a declare that directly follows a commit of its session until that is answered. Returns a declare to answer now.
@@ -154,7 +181,8 @@ impl Calls {
                 Decision::Join(unit) => Pending::Join(Joining::new(it.link, unit, &it.deliveries)),
                 _ => Pending::Settle(it.link, it.receipts),
             };
-            let call = it.decision.into_call(it.consumer, it.deliveries);
+            let cause = self.causes.get(&it.link.session()).cloned();
+            let call = it.decision.into_call(it.consumer, it.deliveries, cause);
             self.ask(call, pending);
         }
     }

@@ -321,7 +321,7 @@ impl Consumer {
         if self.holds_without_fetching() {
             // No fetch is under way that could report the idle timeout. This call returns no message, and fails after it.
             calls.ask(
-                Decision::UNSEEN.into_call(self.call, Vec::new()),
+                Decision::UNSEEN.into_call(self.call, Vec::new(), None),
                 Pending::Settle(self.link, Vec::new()),
             );
         }
@@ -447,7 +447,7 @@ impl Consumer {
         if !fitting.is_empty() {
             self.unsent.drain(..fitting.len());
             calls.ask(
-                Decision::Consume.into_call(self.call, fitting),
+                Decision::Consume.into_call(self.call, fitting, None),
                 Pending::Remove(link),
             );
         }

@@ -45,6 +45,8 @@ enum Part {
     Producer(Option<Object>),
     Consumer(Box<Consumer>),
     Lookup,
+    /// It carries the requests of the Java library.
+    Control,
 }
 
 impl Link {
@@ -53,6 +55,10 @@ impl Link {
             Part::Consumer(consumer) => Some(consumer),
             _ => None,
         }
+    }
+
+    pub(super) const fn is_control(&self) -> bool {
+        matches!(self.part, Part::Control)
     }
 
     pub(super) const fn feed(&self) -> Feed {
@@ -144,7 +150,7 @@ impl Bridge {
         let is_alike = |part: &Part| match part {
             Part::Attaching(it) => it.role == Role::Consumer && it.terminus.is_browser == browses,
             Part::Consumer(it) => it.is_browser() == browses,
-            Part::Producer(..) | Part::Lookup => false,
+            Part::Producer(..) | Part::Lookup | Part::Control => false,
         };
         let alike = || self.links.values().filter(|it| is_alike(&it.part)).count();
         let selector_bytes = || {
@@ -175,6 +181,9 @@ impl Bridge {
         may_create: bool,
     ) -> Result<Option<Call>, Error> {
         self.check_room(request)?;
+        if self.wants_control(request) {
+            return Ok(None);
+        }
         if request.role == Role::Lookup {
             let name = names::subscription(&self.client_id, request);
             return Ok(Some(Call::FindSubscription(name)));
@@ -301,6 +310,8 @@ impl Bridge {
             _ => Vec::new(),
         };
         let buffer = self.new_jms_buffer(id);
+        let request = self.links.get(&id).and_then(|it| it.request());
+        let is_control = request.is_some_and(|it| self.wants_control(it));
         let Some(link) = self.links.get_mut(&id) else {
             return handles
                 .into_iter()
@@ -338,6 +349,7 @@ impl Bridge {
             _ => {}
         }
         link.part = match (request.role, handles.first().copied()) {
+            _ if is_control => Part::Control,
             (Role::Producer, _) => Part::Producer(destination),
             (_, Some(handle)) => Part::Consumer(Box::new(Consumer::start(
                 &request,
@@ -363,6 +375,9 @@ impl Bridge {
         let Some(link) = self.links.remove(&id) else {
             return;
         };
+        if link.is_control() {
+            self.calls.forget_cause(id.session());
+        }
         let is_orderly = matches!(
             ending,
             LinkEnding::Detached(None) | LinkEnding::Closed(None) | LinkEnding::SessionEnded

@@ -41,7 +41,12 @@ impl Decision {
         perhaps_shown: false,
     };
 
-    pub(super) fn into_call(self, consumer: u64, deliveries: Vec<Sequence>) -> Call {
+    pub(super) fn into_call(
+        self,
+        consumer: u64,
+        deliveries: Vec<Sequence>,
+        failure: Option<Box<BackOutCause>>,
+    ) -> Call {
         let (settlement, cause) = match self {
             Self::Return { perhaps_shown } => {
                 return Call::Return {
@@ -52,7 +57,7 @@ impl Decision {
             }
             Self::Consume => (Settlement::Commit(None), None),
             Self::Join(id) => (Settlement::Join(id), None),
-            Self::Fail | Self::FailAlone => (Settlement::BackOut(None), None),
+            Self::Fail | Self::FailAlone => (Settlement::BackOut(None), failure),
             Self::Reject(text) => {
                 let cause = BackOutCause {
                     text,
