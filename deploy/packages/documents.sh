@@ -12,6 +12,7 @@ cd "$(dirname "$0")/../.."
 # Never list all of cluster-config or deploy/compose, which hold private keys once they have been used.
 set -- LICENSE README.md CHANGELOG.md docs proto \
     clients/grpcurl clients/python/README.md clients/python/examples/*.py \
+    clients/java/bridge/README.md clients/java/bridge/bridge.properties clients/java/wildfly/standalone.xml \
     clients/spring-boot/README.md clients/spring-boot/catalogue.txt clients/spring-boot/pom.xml \
     clients/spring-boot/queues.mqsc clients/spring-boot/src \
     cluster-config/*.env cluster-config/*.mqsc cluster-config/*.toml cluster-config/ccdt.json \

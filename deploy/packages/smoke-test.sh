@@ -1,8 +1,9 @@
 #!/bin/sh
 # Checks an installed ferrymq: three nodes on loopback, in a temporary directory, pass a message over a TLS channel.
+# A further command then runs as an application of that cluster.
 set -eu
-if [ $# -ne 1 ]; then
-    echo "usage: $0 FERRYMQ_BINARY" >&2
+if [ $# -lt 1 ]; then
+    echo "usage: $0 FERRYMQ_BINARY [COMMAND...]" >&2
     exit 2
 fi
 ferrymq=$(realpath -e "$1")
@@ -30,3 +31,5 @@ done
 "$ferrymq" put ORDERS.QM2 'over the river' >/dev/null
 [ "$("$ferrymq" get ORDERS -m QM2 --wait 90s)" = 'over the river' ]
 echo "$ferrymq: three nodes passed a message over a channel"
+shift
+"$@"

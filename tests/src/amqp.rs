@@ -85,17 +85,9 @@ impl StockClient {
             Library::Proton => "proton",
             Library::Rhea => "rhea",
         };
-        let installation = std::env::var_os("FERRYMQ_AMQP_CLIENTS")
-            .map(|clients| Path::new(&clients).join(name))
-            .filter(|installation| installation.is_dir());
-        if installation.is_none() {
-            skipped(format!(
-                "the steps that need {name}, which `cargo xtask test --all` installs in FERRYMQ_AMQP_CLIENTS"
-            ));
-        }
         Some(Self {
             library,
-            installation: installation?,
+            installation: installed(name)?,
         })
     }
 
@@ -257,6 +249,35 @@ impl StockClient {
         fs::write(stamp, inputs).expect("record the compiled sources");
         classes
     }
+}
+
+/// A folder of `FERRYMQ_AMQP_CLIENTS`. `None`, and the test is recorded as skipped, if it is missing.
+#[must_use]
+pub fn installed(name: &str) -> Option<PathBuf> {
+    let installation = std::env::var_os("FERRYMQ_AMQP_CLIENTS")
+        .map(|clients| Path::new(&clients).join(name))
+        .filter(|installation| installation.is_dir());
+    if installation.is_none() {
+        skipped(format!(
+            "the steps that need {name}, which `cargo xtask test --all` installs in FERRYMQ_AMQP_CLIENTS"
+        ));
+    }
+    installation
+}
+
+/// The command for a main class of `clients/java/tests`, which use FerryMQ's own library. `None` if that is not [`installed`].
+#[must_use]
+pub fn library_program(class: &str) -> Option<Command> {
+    let built = installed("java")?.join("ferrymq-tests");
+    let mut command = Command::new("java");
+    command
+        .args(JVM_OPTIONS)
+        .args(["-cp", &format!("{0}/classes:{0}/lib/*", built.display())]);
+    command.arg(format!("io.ferrymq.tests.{class}"));
+    command
+        .current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../clients/java"))
+        .env("FERRYMQ_BIN", binary());
+    Some(command)
 }
 
 fn trust_store(authority: &Path) -> PathBuf {

@@ -1,9 +1,10 @@
-//! Installs the stock AMQP clients and the ActiveMQ brokers that the tests run, and lints the Java and JavaScript code.
+//! Installs the AMQP clients, the ActiveMQ brokers and WildFly that the tests run, and lints the Java and JavaScript code.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::java;
 use crate::python::Python;
 use crate::run::{Outcome, Workspace, on_path};
 
@@ -11,6 +12,7 @@ const JMS: &str = "tests/amqp-clients/jms/pom.xml";
 const PROTON: &str = "tests/amqp-clients/proton/requirements.txt";
 const RHEA: &str = "tests/amqp-clients/rhea/package.json";
 const SPRING_BOOT: &str = "clients/spring-boot/pom.xml";
+const WILDFLY: &str = "clients/java/tests/wildfly/pom.xml";
 const PMD: [&str; 2] = [
     "org.apache.maven.plugins:maven-pmd-plugin:3.28.0:check",
     "-Dpmd.printFailingErrors",
@@ -38,7 +40,19 @@ pub(crate) fn install(workspace: &Workspace, python: &Python) -> PathBuf {
     let classic = jms("classic", &["dependency:copy-dependencies", "-Pclassic"]);
     let spring = jms("spring", &["dependency:copy-dependencies", "-Pspring"]);
     let rhea = install_rhea(workspace);
-    for result in [jakarta, javax, artemis, classic, spring, proton, rhea] {
+    let wildfly = install_one(workspace, "wildfly", WILDFLY, |folder| {
+        let mut maven = maven(workspace, WILDFLY);
+        maven.args([
+            "dependency:unpack",
+            &format!("-DoutputDirectory={}", folder.display()),
+        ]);
+        maven
+    });
+    let library = workspace.target.join("amqp-clients/java");
+    let library = java::build(workspace, &library).map(|()| library);
+    for result in [
+        library, wildfly, jakarta, javax, artemis, classic, spring, proton, rhea,
+    ] {
         if let Err(Outcome::Failed(cause)) = result {
             eprintln!("xtask: continuing without an AMQP client: {cause}");
         }
@@ -64,9 +78,19 @@ pub(crate) fn lint(workspace: &Workspace) -> Result<(), Outcome> {
     };
     lint(
         "mvn",
-        &["tests/amqp-clients/jms", "clients/spring-boot"],
+        &[
+            "tests/amqp-clients/jms",
+            "clients/spring-boot",
+            "clients/java",
+        ],
         &|| {
             workspace.step(maven(workspace, JMS).args(PMD))?;
+            let output = format!("-Doutput={}", workspace.target.join("java-lint").display());
+            workspace.step(
+                maven(workspace, java::POM)
+                    .args(["-Pall", "compile", &output])
+                    .args(PMD),
+            )?;
             workspace.step(maven(workspace, SPRING_BOOT).arg("compile").args(PMD))
         },
     )?;
@@ -78,9 +102,13 @@ pub(crate) fn lint(workspace: &Workspace) -> Result<(), Outcome> {
     })
 }
 
-fn maven(workspace: &Workspace, project: &str) -> Command {
+pub(crate) fn maven(workspace: &Workspace, project: &str) -> Command {
     let mut command = workspace.command("mvn");
     command.args(["--batch-mode", "--no-transfer-progress", "--file", project]);
+    if std::env::var_os("MAVEN_OPTS").is_none() {
+        // A short-lived JVM spends less CPU time with these.
+        command.env("MAVEN_OPTS", "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC");
+    }
     command
 }
 

@@ -1,4 +1,4 @@
-//! `cargo xtask dist`: the tarball, the Debian package and the Python wheel.
+//! `cargo xtask dist`: the tarball, the Debian package, the Python wheel and the Java library.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,6 +12,7 @@ pub(crate) fn run(workspace: &Workspace, binary: &Path) -> Result<(), Outcome> {
     let out = emptied(workspace.root.join("dist"))?;
     workspace.step(script("build.sh").arg(binary).arg(&out))?;
     Python::prepare(workspace)?.wheel(&out)?;
+    crate::java::package(workspace, binary, &out)?;
     let listed = fs::read_dir(&out).map_err(|error| format!("{}: {error}", out.display()))?;
     let packages: Vec<PathBuf> = listed.flatten().map(|entry| entry.path()).collect();
     for package in &packages {

@@ -10,6 +10,7 @@ mod demo;
 mod dependencies;
 mod dist;
 mod fuzz;
+mod java;
 mod lint;
 mod mirror;
 mod python;

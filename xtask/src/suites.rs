@@ -59,7 +59,7 @@ const ONLY_IN_ALL: &[(&str, &str)] = &[
     ("the manual's scenarios", "test(/_as_printed$/)"),
     (
         "JMS, rhea and Proton",
-        "test(/^(amqp::stock_clients|identity::amqp)::/)",
+        "test(/^(amqp::(library|stock_clients)|identity::amqp)::/)",
     ),
 ];
 

@@ -2,6 +2,7 @@
 
 mod artemis;
 mod bad_input;
+mod library;
 mod order;
 mod released_addresses;
 mod stock_clients;

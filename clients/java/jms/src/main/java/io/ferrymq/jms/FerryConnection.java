@@ -1,0 +1,118 @@
+package io.ferrymq.jms;
+
+import jakarta.jms.ConnectionConsumer;
+import jakarta.jms.Destination;
+import jakarta.jms.ExceptionListener;
+import jakarta.jms.JMSException;
+import jakarta.jms.Queue;
+import jakarta.jms.ServerSessionPool;
+import jakarta.jms.Topic;
+import java.net.URI;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.UUID;
+import org.apache.qpid.jms.JmsConnection;
+import org.apache.qpid.jms.JmsSession;
+import org.apache.qpid.jms.meta.JmsConnectionInfo;
+import org.apache.qpid.jms.meta.JmsSessionInfo;
+import org.apache.qpid.jms.provider.Provider;
+import org.apache.qpid.jms.provider.ProviderFutureFactory;
+import org.apache.qpid.jms.provider.failover.FailoverProvider;
+
+/** A Qpid JMS connection that reconnects through the table, and whose sessions have exact commits. */
+class FerryConnection extends JmsConnection {
+    static final URI TABLE = URI.create(FerryProviderFactory.SCHEME + "://ccdt:0");
+
+    private static final long RECONNECT_PAUSE_MAX_MS = 1000;
+
+    private final Connector connector;
+    private final Outcomes outcomes;
+
+    FerryConnection(Settings settings, JmsConnectionInfo info) throws JMSException {
+        super(info, failover());
+        connector = new Connector(settings, info);
+        outcomes = new Outcomes(settings, info, connector);
+    }
+
+    private static Provider failover() {
+        FailoverProvider failover = new FailoverProvider(List.of(TABLE), Map.of(), ProviderFutureFactory.create(new HashMap<>()));
+        failover.setMaxReconnectDelay(RECONNECT_PAUSE_MAX_MS);
+        failover.setWarnAfterReconnectAttempts(0);
+        return failover;
+    }
+
+    final void open(ExceptionListener listener) throws JMSException {
+        try {
+            setExceptionListener(listener);
+            connector.start();
+            QpidInternals.connect(this);
+        } catch (JMSException | RuntimeException failure) {
+            close();
+            throw failure;
+        }
+    }
+
+    final Connector connector() {
+        return connector;
+    }
+
+    final Outcomes outcomes() {
+        return outcomes;
+    }
+
+    /** Every kind of session calls this from its constructor, before it begins its first transaction. Some call it again. */
+    @Override
+    protected void addSession(JmsSessionInfo info, JmsSession session) {
+        if (session.isTransacted() && !(session.getTransactionContext() instanceof ExactTransactions)) {
+            session.setTransactionContext(session instanceof FerryXASession xa ? new XATransactions(xa, info.getId(), outcomes) : new ExactTransactions(session, info.getId(), outcomes));
+        }
+        super.addSession(info, session);
+    }
+
+    @Override
+    public void close() throws JMSException {
+        try {
+            super.close();
+        } finally {
+            connector.close();
+        }
+    }
+
+    @Override
+    public ConnectionConsumer createConnectionConsumer(Destination destination, String selector, ServerSessionPool pool, int maxMessages) throws JMSException {
+        if (destination instanceof Topic topic) {
+            return createSharedConnectionConsumer(topic, UUID.randomUUID().toString(), selector, pool, maxMessages);
+        }
+        return FerryConnectionConsumer.start(this, pool, session -> session.createConsumer(destination, selector));
+    }
+
+    @Override
+    public ConnectionConsumer createConnectionConsumer(Queue queue, String selector, ServerSessionPool pool, int maxMessages) throws JMSException {
+        return createConnectionConsumer((Destination) queue, selector, pool, maxMessages);
+    }
+
+    @Override
+    public ConnectionConsumer createConnectionConsumer(Topic topic, String selector, ServerSessionPool pool, int maxMessages) throws JMSException {
+        return createConnectionConsumer((Destination) topic, selector, pool, maxMessages);
+    }
+
+    @Override
+    public ConnectionConsumer createSharedConnectionConsumer(Topic topic, String name, String selector, ServerSessionPool pool, int maxMessages) throws JMSException {
+        return FerryConnectionConsumer.start(this, pool, session -> session.createSharedConsumer(topic, name, selector));
+    }
+
+    /** The pool's sessions share the subscription. The client id keeps other connections out of it. */
+    @Override
+    public ConnectionConsumer createDurableConnectionConsumer(Topic topic, String name, String selector, ServerSessionPool pool, int maxMessages) throws JMSException {
+        if (!isExplicitClientID()) {
+            throw new jakarta.jms.IllegalStateException("the durable subscription " + name + " needs a client id; set one");
+        }
+        return createSharedDurableConnectionConsumer(topic, name, selector, pool, maxMessages);
+    }
+
+    @Override
+    public ConnectionConsumer createSharedDurableConnectionConsumer(Topic topic, String name, String selector, ServerSessionPool pool, int maxMessages) throws JMSException {
+        return FerryConnectionConsumer.start(this, pool, session -> session.createSharedDurableConsumer(topic, name, selector));
+    }
+}

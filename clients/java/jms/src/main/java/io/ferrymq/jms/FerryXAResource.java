@@ -1,0 +1,193 @@
+package io.ferrymq.jms;
+
+import jakarta.jms.JMSException;
+import jakarta.jms.TransactionRolledBackException;
+import java.util.concurrent.TimeUnit;
+import javax.transaction.xa.XAException;
+import javax.transaction.xa.XAResource;
+import javax.transaction.xa.Xid;
+import org.apache.qpid.jms.meta.JmsTransactionId;
+
+/** The XA calls of one session. A branch is that session's transaction until it is prepared, and from then on the queue manager's. */
+final class FerryXAResource implements XAResource {
+    private final FerryXASession session;
+    private final Branch branch;
+    private final Outcomes outcomes;
+    /** It was refused because another branch has its Xid. The rollback that follows must not reach that one. */
+    private volatile BranchId duplicate;
+    private volatile int timeoutSeconds;
+
+    FerryXAResource(FerryXASession session, Branch branch, Outcomes outcomes) {
+        this.session = session;
+        this.branch = branch;
+        this.outcomes = outcomes;
+    }
+
+    @Override
+    public void start(Xid xid, int flags) throws XAException {
+        if (session.isClosed()) {
+            throw error(XAException.XAER_RMFAIL, "the session is closed", null);
+        }
+        Deadline timeout = new Deadline(timeoutSeconds == 0 ? -1 : TimeUnit.SECONDS.toMillis(timeoutSeconds));
+        if (branch.start(BranchId.of(xid), flags, timeout) && session.getTransactionContext().isInDoubt()) {
+            // An earlier reconnect has left a transaction that cannot commit.
+            session.discard();
+        }
+    }
+
+    @Override
+    public void end(Xid xid, int flags) throws XAException {
+        branch.end(BranchId.of(xid), flags);
+    }
+
+    @Override
+    public int prepare(Xid xid) throws XAException {
+        BranchId id = BranchId.of(xid);
+        JmsTransactionId work = branch.beginCommit(id);
+        try {
+            checkCanCommit(work);
+            if (work == null) {
+                return XA_RDONLY;
+            }
+            session.prepare(work, id);
+            branch.notePrepared();
+            return XA_OK;
+        } catch (JMSException failure) {
+            session.discard();
+            throw refusedPrepare(id, failure);
+        } finally {
+            session.finishBranch();
+        }
+    }
+
+    private XAException refusedPrepare(BranchId id, JMSException failure) {
+        if (Reason.XID_IN_USE.equals(failure.getErrorCode())) {
+            duplicate = id;
+            return error(XAException.XAER_DUPID, failure.getMessage(), failure);
+        }
+        if (!Reason.CONNECTION_BROKEN.equals(failure.getErrorCode())) {
+            return error(XAException.XA_RBROLLBACK, failure.getMessage(), failure);
+        }
+        // It may be prepared. Settling that now frees its messages long before the transaction manager's recovery would.
+        try {
+            outcomes.endBranch("rollback", id);
+        } catch (JMSException refusal) {
+            if (!Reason.XID_UNKNOWN.equals(refusal.getErrorCode())) {
+                return error(XAException.XAER_RMFAIL, refusal.getMessage(), refusal);
+            }
+        }
+        return error(XAException.XA_RBCOMMFAIL, failure.getMessage(), failure);
+    }
+
+    @Override
+    public void commit(Xid xid, boolean onePhase) throws XAException {
+        BranchId id = BranchId.of(xid);
+        if (!onePhase) {
+            endPrepared("commit", id);
+            return;
+        }
+        JmsTransactionId work = branch.beginCommit(id);
+        try {
+            checkCanCommit(work);
+            if (work != null) {
+                session.getTransactionContext().commit();
+            }
+        } catch (JMSException failure) {
+            throw error(failure instanceof TransactionRolledBackException ? XAException.XA_RBROLLBACK : XAException.XAER_RMFAIL, failure.getMessage(), failure);
+        } finally {
+            session.finishBranch();
+        }
+    }
+
+    /** Rolls the branch back if it cannot. */
+    private void checkCanCommit(JmsTransactionId work) throws XAException {
+        try {
+            branch.checkCanCommit();
+            if (work != null && !session.isIntact(work)) {
+                throw error(XAException.XA_RBCOMMFAIL, "the connection was lost or closed during the transaction", null);
+            }
+        } catch (XAException refusal) {
+            session.discard();
+            throw refusal;
+        }
+    }
+
+    @Override
+    public void rollback(Xid xid) throws XAException {
+        BranchId id = BranchId.of(xid);
+        if (branch.beginRollback(id)) {
+            session.discard();
+            session.finishBranch();
+        } else if (id.equals(duplicate)) {
+            duplicate = null;
+        } else {
+            endPrepared("rollback", id);
+        }
+    }
+
+    @Override
+    public void forget(Xid xid) throws XAException {
+        endPrepared("forget", BranchId.of(xid));
+    }
+
+    private void endPrepared(String verb, BranchId id) throws XAException {
+        branch.beginSecondPhase(id);
+        try {
+            outcomes.endBranch(verb, id);
+        } catch (JMSException failure) {
+            int code = switch (String.valueOf(failure.getErrorCode())) {
+                case Reason.XID_UNKNOWN -> XAException.XAER_NOTA;
+                case Reason.XID_IN_USE -> XAException.XAER_PROTO;
+                case Reason.HEURISTIC_COMMIT -> XAException.XA_HEURCOM;
+                case Reason.HEURISTIC_BACKOUT -> XAException.XA_HEURRB;
+                // With any other code a transaction manager would stop trying.
+                default -> XAException.XAER_RMFAIL;
+            };
+            throw error(code, failure.getMessage(), failure);
+        }
+    }
+
+    /** The start of a scan returns all of the user's branches. */
+    @Override
+    public Xid[] recover(int flags) throws XAException {
+        checkFlags((flags & ~(TMSTARTRSCAN | TMENDRSCAN)) == 0, flags);
+        try {
+            return (flags & TMSTARTRSCAN) == 0 ? new Xid[0] : outcomes.branches().toArray(new Xid[0]);
+        } catch (JMSException failure) {
+            throw error(XAException.XAER_RMFAIL, failure.getMessage(), failure);
+        }
+    }
+
+    /** Two sessions cannot join one branch. */
+    @Override
+    public boolean isSameRM(XAResource other) {
+        return equals(other);
+    }
+
+    @Override
+    public int getTransactionTimeout() {
+        return timeoutSeconds;
+    }
+
+    @Override
+    public boolean setTransactionTimeout(int seconds) throws XAException {
+        if (seconds < 0) {
+            throw error(XAException.XAER_INVAL, "the timeout is negative", null);
+        }
+        timeoutSeconds = seconds;
+        return true;
+    }
+
+    static void checkFlags(boolean areValid, int flags) throws XAException {
+        if (!areValid) {
+            throw error(XAException.XAER_INVAL, "the flags 0x" + Integer.toHexString(flags) + " are not valid for this call", null);
+        }
+    }
+
+    static XAException error(int code, String text, Exception cause) {
+        XAException exception = new XAException(text);
+        exception.errorCode = code;
+        exception.initCause(cause);
+        return exception;
+    }
+}

@@ -1,0 +1,173 @@
+package io.ferrymq.jms;
+
+import jakarta.jms.JMSException;
+import jakarta.jms.Message;
+import jakarta.jms.MessageConsumer;
+import jakarta.jms.MessageListener;
+import jakarta.jms.QueueSession;
+import jakarta.jms.Session;
+import jakarta.jms.TopicSession;
+import jakarta.jms.TransactionInProgressException;
+import jakarta.jms.XAQueueSession;
+import jakarta.jms.XATopicSession;
+import java.util.Optional;
+import java.util.concurrent.atomic.AtomicReference;
+import javax.transaction.xa.XAResource;
+import org.apache.qpid.jms.JmsSession;
+import org.apache.qpid.jms.meta.JmsSessionId;
+import org.apache.qpid.jms.meta.JmsTransactionId;
+import org.apache.qpid.jms.policy.JmsDefaultPrefetchPolicy;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** A transacted session whose transactions a transaction manager ends. It is also the session of an application server's pool. */
+final class FerryXASession extends JmsSession implements XAQueueSession, XATopicSession {
+    private static final Logger LOG = LoggerFactory.getLogger(FerryXASession.class);
+
+    private final FerryConnection owner;
+    private final Branch branch = new Branch();
+    private final XAResource resource;
+    /** The message for the next {@link #run()}. */
+    private final AtomicReference<Message> loaded = new AtomicReference<>();
+    /** Kept here, because Qpid JMS refuses to receive on a session that has one. */
+    private volatile MessageListener listener;
+    private volatile boolean loading;
+
+    FerryXASession(FerryConnection owner, JmsSessionId id) throws JMSException {
+        super(owner, id, SESSION_TRANSACTED);
+        this.owner = owner;
+        resource = new FerryXAResource(this, branch, owner.outcomes());
+        if (owner.isStarted()) {
+            start();
+        }
+    }
+
+    Branch branch() {
+        return branch;
+    }
+
+    /** Whether this transaction is still open, with all its work. */
+    boolean isIntact(JmsTransactionId work) {
+        return !isClosed() && !getTransactionContext().isInDoubt() && work.equals(getTransactionContext().getTransactionId());
+    }
+
+    void prepare(JmsTransactionId work, BranchId xid) throws JMSException {
+        ControlLink.await(owner.connector().current().prepare(getSessionId(), work, xid), owner.outcomes().deadline());
+        try {
+            ((ExactTransactions) getTransactionContext()).commitEmpty();
+        } catch (JMSException failure) {
+            LOG.debug("the connection failed after branch {} was prepared", xid, failure);
+        }
+    }
+
+    /** Rolls back. If that fails, the work has ended with its session or connection. */
+    void discard() {
+        try {
+            super.rollback();
+        } catch (JMSException failure) {
+            LOG.debug("the session failed before its rollback", failure);
+        }
+    }
+
+    void finishBranch() {
+        try {
+            if (branch.finish()) {
+                super.close();
+            }
+        } catch (JMSException failure) {
+            LOG.warn("cannot close an XA session after its transaction", failure);
+        }
+    }
+
+    /** For the consumers that are created from now on. */
+    void disablePrefetch() {
+        JmsDefaultPrefetchPolicy none = new JmsDefaultPrefetchPolicy();
+        none.setAll(0);
+        getSessionInfo().setPrefetchPolicy(none);
+    }
+
+    /** Receives a message for the branch that the container will start. Returns whether one came in time. */
+    boolean load(MessageConsumer consumer, long millis) throws JMSException {
+        if (getTransactionContext().isInDoubt()) {
+            discard();
+        }
+        loading = true;
+        try {
+            loaded.set(consumer.receive(millis));
+            return loaded.get() != null;
+        } finally {
+            loading = false;
+        }
+    }
+
+    boolean isLoading() {
+        return loading;
+    }
+
+    /** Returns a loaded message that no branch has taken over. */
+    void unload() {
+        loaded.set(null);
+        if (branch.hasWorkWithoutBranch()) {
+            FailureCause.set(new JMSException("the container started no transaction for the message"));
+            discard();
+            finishBranch();
+        }
+    }
+
+    @Override
+    public void run() {
+        try {
+            Optional.ofNullable(loaded.get()).ifPresent(message -> listener.onMessage(message));
+        } finally {
+            unload();
+        }
+    }
+
+    @Override
+    public MessageListener getMessageListener() {
+        return listener;
+    }
+
+    @Override
+    public void setMessageListener(MessageListener listener) {
+        this.listener = listener;
+    }
+
+    /** Applications close a session before their transaction commits. */
+    @Override
+    public void close() throws JMSException {
+        if (!branch.defersClose()) {
+            super.close();
+        }
+    }
+
+    @Override
+    public void commit() throws JMSException {
+        throw new TransactionInProgressException("an XA session cannot commit; use its transaction manager");
+    }
+
+    @Override
+    public void rollback() throws JMSException {
+        throw new TransactionInProgressException("an XA session cannot roll back; use its transaction manager");
+    }
+
+    @Override
+    public XAResource getXAResource() {
+        return resource;
+    }
+
+    @Override
+    public Session getSession() {
+        return this;
+    }
+
+    @Override
+    public QueueSession getQueueSession() {
+        return this;
+    }
+
+    @Override
+    public TopicSession getTopicSession() {
+        return this;
+    }
+}

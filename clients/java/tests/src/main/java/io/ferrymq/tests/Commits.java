@@ -1,0 +1,103 @@
+package io.ferrymq.tests;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.ferrymq.jms.CommitInDoubtException;
+import io.ferrymq.jms.FerryConnectionFactory;
+import jakarta.jms.Connection;
+import jakarta.jms.JMSException;
+import jakarta.jms.Queue;
+import jakarta.jms.QueueConnection;
+import jakarta.jms.Session;
+import jakarta.jms.TransactionRolledBackException;
+import java.util.List;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
+import org.apache.qpid.jms.JmsConnection;
+import org.apache.qpid.jms.JmsQueue;
+import org.junit.jupiter.api.Test;
+
+/** What commit() says after its connection has failed. */
+class Commits {
+    static Future<Void> commit(Session session) {
+        return Site.inBackground(() -> {
+            session.commit();
+            return null;
+        });
+    }
+
+    static Session send(Connection connection, Queue queue) throws JMSException {
+        ((JmsConnection) connection).setForceSyncSend(true);
+        Session session = connection.createSession(Session.SESSION_TRANSACTED);
+        session.createProducer(queue).send(session.createTextMessage("payment"));
+        return session;
+    }
+
+    @Test
+    void aCommitWhoseAnswerIsLostReturns() throws Exception {
+        Queue queue = Site.queue("");
+        try (Relay relay = new Relay(); Connection connection = relay.factory().createConnection()) {
+            Session session = send(connection, queue);
+            relay.loseAnswers();
+            Future<Void> commit = commit(session);
+            assertEquals("payment", Site.text(Site.take(queue)));
+            relay.interrupt(connection);
+            commit.get();
+            session.createProducer(queue).send(session.createTextMessage("next"));
+            session.commit();
+            assertEquals(List.of("next"), Site.drain(queue));
+        }
+    }
+
+    @Test
+    void aCommitThatNeverArrivedIsRolledBack() throws Exception {
+        Queue queue = Site.queue("");
+        try (Relay relay = new Relay(); Connection connection = relay.factory().createConnection()) {
+            Session session = send(connection, queue);
+            relay.loseRequests();
+            Future<Void> commit = commit(session);
+            relay.awaitLoss();
+            relay.interrupt(connection);
+            assertInstanceOf(TransactionRolledBackException.class, assertThrows(ExecutionException.class, commit::get).getCause());
+            Session interrupted = send(connection, queue);
+            relay.interrupt(connection);
+            assertThrows(TransactionRolledBackException.class, interrupted::commit);
+            assertEquals(List.of(), Site.drain(queue));
+        }
+    }
+
+    @Test
+    void onlyItsOwnQueueManagerEndsTheDoubt() throws Exception {
+        Queue queue = new JmsQueue("ORDERS");
+        try (Relay relay = new Relay()) {
+            FerryConnectionFactory factory = Site.factory(Site.table(Site.entry(relay.address(), ""), Site.entry(Site.listener(2, "mq"), "")), "*QM1");
+            factory.setInDoubtTimeout(8000);
+            CommitInDoubtException doubt;
+            try (Connection connection = factory.createConnection()) {
+                Session session = send(connection, queue);
+                relay.loseAnswers();
+                Future<Void> commit = commit(session);
+                Site.take(queue);
+                relay.leadTo(null);
+                relay.interrupt(connection);
+                doubt = assertInstanceOf(CommitInDoubtException.class, assertThrows(ExecutionException.class, commit::get).getCause());
+            }
+            assertEquals("9002", doubt.getErrorCode());
+            relay.leadTo(Site.listener(1, "mq"));
+            assertTrue(doubt.resolve());
+        }
+    }
+
+    @Test
+    void aRefusedCommitNamesItsCause() throws Exception {
+        Queue queue = Site.queue("MAXMSGL(10)");
+        try (QueueConnection connection = Site.factory().createQueueConnection()) {
+            Session session = connection.createQueueSession(true, 0);
+            session.createProducer(queue).send(session.createTextMessage("x".repeat(100)));
+            Site.fails("2003", "2030", session::commit);
+        }
+    }
+}

@@ -1,0 +1,65 @@
+package io.ferrymq.tests;
+
+import io.ferrymq.jms.FailureCause;
+import jakarta.annotation.Resource;
+import jakarta.ejb.ActivationConfigProperty;
+import jakarta.ejb.EJBException;
+import jakarta.ejb.MessageDriven;
+import jakarta.ejb.MessageDrivenContext;
+import jakarta.jms.Connection;
+import jakarta.jms.ConnectionFactory;
+import jakarta.jms.JMSException;
+import jakarta.jms.Message;
+import jakarta.jms.MessageListener;
+import jakarta.jms.Session;
+import jakarta.transaction.RollbackException;
+import jakarta.transaction.SystemException;
+import jakarta.transaction.TransactionManager;
+import java.lang.reflect.Proxy;
+import java.util.Map;
+import javax.transaction.xa.XAResource;
+
+/** Sends a receipt for each order. "poison" always fails after that, "flaky" does once, and "crash" once ends the server between the phases. */
+@MessageDriven(activationConfig = {
+    @ActivationConfigProperty(propertyName = "jndiParameters", propertyValue = "java.naming.factory.initial=io.ferrymq.jms.FerryInitialContextFactory"),
+    @ActivationConfigProperty(propertyName = "connectionFactory", propertyValue = "XAConnectionFactory"),
+    @ActivationConfigProperty(propertyName = "destination", propertyValue = "queue/BEAN.ORDERS")})
+public class OrderBean implements MessageListener {
+    @Resource(lookup = "java:/jms/FerryMQ")
+    private ConnectionFactory factory;
+
+    @Resource(lookup = "java:/TransactionManager")
+    private TransactionManager transactions;
+
+    @Resource
+    private MessageDrivenContext container;
+
+    @Override
+    public void onMessage(Message message) {
+        try (Connection connection = factory.createConnection()) {
+            String receipt = message.getBody(String.class) + message.getIntProperty("JMSXDeliveryCount");
+            Session session = connection.createSession();
+            session.createProducer(session.createQueue("BEAN.RECEIPTS")).send(session.createTextMessage(receipt));
+            if (receipt.startsWith("poison")) {
+                RuntimeException failure = new IllegalArgumentException("unknown article");
+                FailureCause.set(failure);
+                throw failure;
+            } else if ("flaky1".equals(receipt)) {
+                container.setRollbackOnly();
+            } else if ("crash1".equals(receipt)) {
+                transactions.getTransaction().enlistResource(haltingAtPrepare());
+            }
+        } catch (JMSException | RollbackException | SystemException failure) {
+            throw new EJBException(failure);
+        }
+    }
+
+    private static XAResource haltingAtPrepare() {
+        return (XAResource) Proxy.newProxyInstance(Thread.currentThread().getContextClassLoader(), new Class<?>[] {XAResource.class}, (proxy, method, arguments) -> {
+            if ("prepare".equals(method.getName())) {
+                Runtime.getRuntime().halt(1);
+            }
+            return Map.of(int.class, 0, boolean.class, false).get(method.getReturnType());
+        });
+    }
+}

@@ -1,0 +1,89 @@
+package io.ferrymq.tests;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import jakarta.jms.Message;
+import jakarta.jms.Queue;
+import jakarta.jms.XAJMSContext;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.TimeUnit;
+import java.util.jar.JarOutputStream;
+import java.util.jar.Manifest;
+import java.util.zip.ZipEntry;
+import javax.transaction.xa.XAException;
+import javax.transaction.xa.XAResource;
+import org.apache.qpid.jms.JmsQueue;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** {@link OrderBean} on WildFly, through its generic JMS adapter. */
+class WildFly {
+    @Test
+    @Timeout(600)
+    void aBeanGetsItsMessageBackAndPoisonReachesTheBackoutQueue() throws Exception {
+        Queue backouts = Site.queue("");
+        Queue orders = new JmsQueue("BEAN.ORDERS");
+        Queue receipts = new JmsQueue("BEAN.RECEIPTS");
+        Site.mqsc("DEFINE QLOCAL(BEAN.ORDERS) REPLACE BOTHRESH(3) BOQNAME(" + backouts + ")");
+        Site.mqsc("DEFINE QLOCAL(BEAN.RECEIPTS) REPLACE");
+        Site.put(orders, "good", "flaky", "poison");
+        Path base = Files.createTempDirectory(Site.DIRECTORY, "wildfly");
+        Path log = base.resolve("output");
+        ProcessBuilder command = install(base).redirectErrorStream(true).redirectOutput(ProcessBuilder.Redirect.appendTo(log.toFile()));
+        Process first = command.start();
+        Process server = first;
+        try {
+            Site.await("WildFly", () -> !first.isAlive() || Files.readString(log).matches("(?s).*WFLYSRV002[56].*"));
+            assertTrue(Files.readString(log).contains("WFLYSRV0025"), "it has started without errors");
+            assertEquals(Set.of("good1", "flaky2"), Set.of(Site.text(Site.take(receipts)), Site.text(Site.take(receipts))));
+            Message dead = Site.take(backouts);
+            assertEquals("poison", Site.text(dead));
+            assertEquals(3, dead.getIntProperty("JMS_FerryMQ_DeadLetterAttempts"));
+            assertEquals("java.lang.IllegalArgumentException: unknown article", dead.getStringProperty("JMS_FerryMQ_DeadLetterCause"));
+
+            Site.put(orders, "crash");
+            assertTrue(first.waitFor(Site.PATIENCE, TimeUnit.MILLISECONDS));
+            assertNotEquals(0, branches());
+            server = command.start();
+            assertEquals("crash2", Site.text(Site.take(receipts)));
+            Site.await("recovery", () -> branches() == 0);
+            server.destroy();
+            assertTrue(server.waitFor(Site.PATIENCE, TimeUnit.MILLISECONDS), "it stops in good order");
+        } finally {
+            server.destroyForcibly();
+            Files.readAllLines(log).stream().filter(line -> !line.startsWith("\t")).forEach(System.out::println);
+        }
+        assertEquals(List.of(List.of(), List.of()), List.of(Site.drain(orders), Site.drain(receipts)));
+    }
+
+    private static int branches() throws XAException {
+        try (XAJMSContext context = Site.factory().createXAContext()) {
+            return context.getXAResource().recover(XAResource.TMSTARTRSCAN).length;
+        }
+    }
+
+    private static ProcessBuilder install(Path base) throws Exception {
+        Path home = Path.of(System.getenv("FERRYMQ_AMQP_CLIENTS"), "wildfly");
+        Site.output(new ProcessBuilder("wildfly/module.sh", Site.BUILD.resolve("ferrymq-tests/lib").toString(), base.resolve("modules").toString()));
+        Path configuration = Files.createDirectory(base.resolve("configuration"));
+        Files.copy(Path.of("wildfly/standalone.xml"), configuration.resolve("standalone.xml"));
+        Path archive = Files.createDirectory(base.resolve("deployments")).resolve("orders.jar");
+        Manifest manifest = new Manifest();
+        manifest.getMainAttributes().putValue("Manifest-Version", "1.0");
+        manifest.getMainAttributes().putValue("Dependencies", "org.jboss.genericjms.provider,jakarta.jms.api,java.se");
+        try (JarOutputStream jar = new JarOutputStream(Files.newOutputStream(archive), manifest)) {
+            String bean = "io/ferrymq/tests/OrderBean.class";
+            jar.putNextEntry(new ZipEntry(bean));
+            Files.copy(Site.BUILD.resolve("ferrymq-tests/classes").resolve(bean), jar);
+        }
+        return Site.java("-Dorg.jboss.boot.log.file=" + base.resolve("boot.log"), "-Dlogging.configuration=" + home.resolve("standalone/configuration/logging.properties").toUri(),
+                "-DRecoveryEnvironmentBean.periodicRecoveryPeriod=2", "-DRecoveryEnvironmentBean.recoveryBackoffPeriod=1", "-DJTAEnvironmentBean.orphanSafetyInterval=2000",
+                "-jar", home + "/jboss-modules.jar", "-mp", home + "/modules:" + base + "/modules", "org.jboss.as.standalone",
+                "-Djboss.home.dir=" + home, "-Djboss.server.base.dir=" + base);
+    }
+}
