@@ -104,7 +104,7 @@ pub(super) async fn run(
     file.save(Some(&Progress::Deferred(deferred.clone())))?;
     warn!(
         id = "FMQ9101W", qmgr = %name, commands = deferred.len(),
-        "some first-start definitions will be applied when every node of the cluster has started"
+        "some first-start definitions will be applied when every node of the cluster has started and an upgrade is confirmed"
     );
     let (owner, local) = (server.clone(), local.clone());
     host.tasks().spawn(async move {
@@ -155,9 +155,11 @@ async fn apply_deferred(
     local: &LocalQueueManager,
     mut steps: Vec<Step>,
 ) -> Result<(), RunError> {
+    let mut tried = Command::VERSION_AT_FIRST;
     while !steps.is_empty() {
         pause(server).await?;
-        if server.host().metadata().definitions().command_version >= Command::VERSION {
+        let enabled = server.host().metadata().definitions().command_version;
+        if std::mem::replace(&mut tried, enabled) < enabled || enabled >= Command::VERSION {
             steps = apply(server, local, &steps, true).await?;
         }
     }
