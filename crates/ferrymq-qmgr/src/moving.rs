@@ -234,7 +234,7 @@ async fn flush_members(homes: &Homes, index: u64) -> Result<(), Failure> {
         for (member, answer) in members.iter().zip(answers) {
             answer.map_err(|failure| match failure.reason {
                 ReasonCode::Q_MGR_NOT_AVAILABLE => failure.explained(&format!(
-                    "{member} does not answer, or a unit of work on the name stays open there; see DISPLAY CONN(*) on {member}"
+                    "{member} does not answer, or a unit of work on the name stays open there; see DISPLAY CONN(*) and `ferrymq xa list` on {member}"
                 )),
                 _ => failure,
             })?;

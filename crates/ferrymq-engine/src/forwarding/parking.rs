@@ -240,6 +240,16 @@ impl Forwarding {
                 return Ok(false);
             }
         }
+        // The users of a subscription are disconnected before it moves, but that unlocks nothing of an XA branch.
+        let mut prepared = transactions
+            .branches()
+            .units()
+            .flat_map(|unit| unit.gets.values());
+        if pause.subscription.is_some()
+            && prepared.any(|it| queues.get(it.queue).is_some_and(|q| is_managed(q.name())))
+        {
+            return Ok(false);
+        }
         Ok(!transactions
             .unfinished()
             .any(|unit| pause.awaits(queues, unit)))

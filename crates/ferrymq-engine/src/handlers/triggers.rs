@@ -137,6 +137,7 @@ impl TriggerHandler<'_> {
                 let bytes = memory_bytes(&message);
                 message_handler!(self).insert(target, sequence, entry, Some(Arc::new(message)));
                 let pending = PendingTrigger {
+                    source: queue,
                     queue: target,
                     sequence,
                     if_backed_out,

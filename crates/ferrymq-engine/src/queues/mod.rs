@@ -19,6 +19,7 @@ mod facts;
 mod faults;
 mod groups;
 mod held;
+mod in_doubt;
 mod keys;
 mod listing;
 mod loop_guard;

@@ -13,6 +13,7 @@ use super::dead_groups::{Attended, DeadGroups};
 use super::delays::is_strict;
 use super::groups::GroupedMessages;
 use super::held::Held;
+use super::in_doubt::InDoubt;
 use super::keys::KeyIndex;
 use super::marks::Marks;
 use super::performance::Performance;
@@ -76,6 +77,7 @@ pub(crate) struct QueueState {
     pub(super) last_change: Position,
     /// Messages that open units of work put or got.
     pub(super) uncommitted: u64,
+    pub(super) in_doubt: InDoubt,
     /// Messages that somebody has got or is getting.
     taken: u64,
     /// Messages that nobody can get: damaged or poison.
@@ -145,6 +147,7 @@ impl QueueState {
             marks: None,
             last_change: Position::ZERO,
             uncommitted: 0,
+            in_doubt: InDoubt::default(),
             taken: 0,
             stuck: 0,
             poison: BTreeMap::new(),

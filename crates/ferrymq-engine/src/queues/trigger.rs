@@ -5,7 +5,7 @@
 //! 1. A message is put, or something else makes the conditions hold: see [`Cause`].
 //! 2. Its priority is at least `TRIGMPRI`. Messages below do not count.
 //! 3. `TRIGTYPE(FIRST)`: there was none before it, or the last trigger was `TRIGINT` ago. `EVERY`: always. `DEPTH`: with it there
-//!    are `TRIGDPTH` or more. Committed and uncommitted messages both count.
+//!    are `TRIGDPTH` or more. Committed and uncommitted messages both count, but not those of XA branches.
 //! 4. Not `EVERY`: nobody has the queue open for input, which is an input handle, a waiting get or a channel.
 //! 5. `TRIGGER` is on, and `DEPTH` has not switched it off; the queue is not inhibited for get.
 //! 6. The initiation queue is a local queue, not inhibited for put or get, and somebody has it open for input.
@@ -103,18 +103,22 @@ impl QueueState {
     /// Messages that count for the trigger: those that nobody can get, or not yet, do not.
     pub(crate) fn counted(&self) -> u64 {
         let counted = match &self.trigger {
-            Some(trigger) if trigger.minimum > Priority::default() => trigger.above,
+            Some(trigger) if trigger.minimum > Priority::default() => trigger
+                .above
+                .saturating_sub(self.in_doubt.at_least(trigger.minimum)),
             Some(_) | None => self
                 .depth()
                 .saturating_sub(self.stuck())
-                .saturating_sub(self.delayed()),
+                .saturating_sub(self.delayed())
+                .saturating_sub(self.in_doubt.all()),
         };
         match self.stalled() {
             0 => counted,
             stalled => {
                 let out_of_reach = stalled
                     .saturating_add(self.stuck())
-                    .saturating_add(self.delayed());
+                    .saturating_add(self.delayed())
+                    .saturating_add(self.in_doubt.all());
                 counted.min(self.depth().saturating_sub(out_of_reach))
             }
         }
@@ -132,7 +136,7 @@ impl QueueState {
         matches!(cause, Cause::Missed | Cause::Changed)
             && self.definition.as_deref().is_some_and(is_every)
             && self.counted() > 0
-            && self.counted() <= self.uncommitted
+            && self.counted() <= self.uncommitted.saturating_sub(self.in_doubt.all())
     }
 
     /// Whether its trigger would have fired, had somebody had the initiation queue open.
@@ -389,7 +393,7 @@ fn is_due(
         TriggerType::First => match cause {
             Cause::Arrival(before) => before == 0 || trigger.interval_is_over(now, qmgr),
             // What somebody has got is being read.
-            Cause::Closed => counted > q.taken(),
+            Cause::Closed => counted > q.taken().saturating_sub(q.in_doubt.gets()),
             Cause::Missed | Cause::Changed => counted > 0,
         },
         TriggerType::Every => match cause {

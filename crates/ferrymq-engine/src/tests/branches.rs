@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use ferrymq_objects::TriggerType;
 use ferrymq_types::{Position, ReasonCode, UnitOfWorkOutcome};
 
 use super::harness::{C1, C2, World, definitions, put, put_np, queue_name, unit};
-use super::triggers::{fired, monitored, under};
+use super::triggers::under;
 use crate::{
     BranchEnd, BranchId, BranchStatus, ClientReply, ClientRequest, Closing, Input, Limits, Reply,
     Request, Xid,
@@ -271,17 +270,6 @@ fn a_recovered_branch_keeps_delays_and_expires_nothing() {
     assert!(w.is_empty("FIFO"));
     w.pass(2 * HOUR);
     assert_eq!(w.browse_texts("FIFO"), ["delayed"]);
-}
-
-#[test]
-fn the_commit_of_a_branch_triggers() {
-    let mut w = monitored(TriggerType::First);
-    w.begin(C1, unit(1));
-    w.put(under(1, put("T", "x")));
-    w.done(C1, prepare(1));
-    assert_eq!(fired(&mut w), 0);
-    w.done(C2, end(1, BranchEnd::Commit));
-    assert_eq!(fired(&mut w), 1);
 }
 
 #[test]

@@ -114,7 +114,7 @@ impl World {
                 (q.uncommitted(), q.taken(), q.stuck()),
                 (uncommitted, taken, stuck)
             );
-            if q.has_trigger() && !q.has_keys() {
+            if q.has_trigger() && !q.has_keys() && branches.counts().prepared == 0 {
                 assert!([above, q.depth() - stuck - delayed].contains(&q.counted()));
             }
             assert_eq!(q.available_len(), shown);

@@ -667,3 +667,35 @@ fn regression_what_was_put_before_the_monitor_came_triggers_when_it_is_committed
         assert_eq!(fired(&mut w), 1, "{trigger_type:?}");
     }
 }
+
+#[test]
+fn an_xa_branch_triggers_at_its_commit_and_not_while_in_doubt() {
+    use super::branches::{end, prepare};
+
+    for (kind, expected) in [(TriggerType::First, 1), (TriggerType::Every, 2)] {
+        for crashes in [false, true] {
+            let mut w = monitored(kind);
+            w.put(put("T", "got"));
+            assert_eq!(fired(&mut w), 1);
+            w.begin(C1, unit(1));
+            w.get_in("T", unit(1));
+            w.done(C1, prepare(1));
+            w.begin(C1, unit(2));
+            w.put(under(2, put("T", "x")));
+            w.put(under(2, put("T", "y")));
+            w.done(C1, prepare(2));
+            if crashes {
+                w.crash();
+                open(&mut w, MONITOR, "IQ");
+            }
+            let server = open(&mut w, SERVER, "T");
+            close(&mut w, SERVER, server);
+            assert_eq!(fired(&mut w), 0);
+            w.put(put("T", "ordinary"));
+            assert_eq!(fired(&mut w), 1);
+            assert_eq!(w.get_text("T"), "ordinary");
+            w.done(C2, end(2, crate::BranchEnd::Commit));
+            assert_eq!(fired(&mut w), expected, "{kind:?} {crashes}");
+        }
+    }
+}

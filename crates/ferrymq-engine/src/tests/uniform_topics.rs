@@ -387,3 +387,29 @@ fn a_promise_in_pages_misses_no_subscription_that_comes_or_changes_meanwhile() {
         ReasonCode::CALL_IN_PROGRESS
     );
 }
+
+#[test]
+fn a_subscription_does_not_move_while_an_xa_branch_has_one_of_its_messages() {
+    use ferrymq_types::{Home, HomeKey, HomeState};
+
+    use super::branches::{end, prepare};
+
+    let w = &mut members().0.w;
+    let queue = subscribe(w, "S", "ferry").destination;
+    w.put(super::harness::put(&queue, "x"));
+    w.begin(C1, unit(1));
+    w.get_in(&queue, unit(1));
+    w.done(C1, prepare(1));
+    w.disconnect(C1);
+    let mut table = ferrymq_objects::HomeTable::default();
+    let paused = Home::new(qmgr_name("QM1"), HomeState::Paused(qmgr_name("QM2")), 1);
+    table.set(HomeKey::Subscription("S".to_owned()), Some(paused));
+    w.done(
+        C2,
+        Request::Client(ClientRequest::SetHomes(Some(Arc::new(table)))),
+    );
+    let flush = w.ask(C2, Request::Client(ClientRequest::FlushPaused));
+    assert!(!w.replies.contains_key(&flush));
+    w.done(C2, end(1, crate::BranchEnd::Commit));
+    assert!(w.replies[&flush].1.is_ok());
+}

@@ -19,7 +19,7 @@ use super::unit::{LockedMessage, UnitOfWork};
 use crate::api::{BranchCounts, BranchEnd, BranchId, BranchStatus, ConnectionId, Failure, State};
 use crate::catalog::Catalog;
 use crate::journal::Journal;
-use crate::queues::Queues;
+use crate::queues::{Cause, Queues};
 use crate::work::{BTreeMap, BTreeSet, VecDeque};
 
 const BRANCHES_MAX: usize = 20_000;
@@ -233,7 +233,6 @@ impl Branches {
     ) {
         // Whoever ends the branch lends it a connection.
         let mut unit = UnitOfWork::new(ConnectionId(0));
-        unit.is_recovered = true;
         for (queue, at, due) in record.puts {
             if queues.entry(queue, at).is_some() {
                 queues.hide(queue, at, State::Uncommitted);
@@ -256,6 +255,7 @@ impl Branches {
                 );
             }
         }
+        unit.count_in_doubt(queues);
         let work = record.status.forced.is_none().then_some(unit);
         self.insert(record.status, sequence, work);
     }
@@ -285,6 +285,38 @@ impl Branches {
 }
 
 impl UnitOfWork {
+    pub(crate) fn count_in_doubt(&self, queues: &mut Queues) {
+        let gets = self.gets.iter().map(|(at, it)| (it.queue, at));
+        for (queue, at) in gets.chain(self.puts.iter().copied()) {
+            queues.set_in_doubt(queue, at, true);
+        }
+        // These puts may have kept a later message from being the first.
+        let delayed = self
+            .puts
+            .iter()
+            .filter(|(_, at)| self.delays.contains_key(at));
+        for queue in delayed
+            .map(|it| it.0)
+            .chain(self.triggers.iter().map(|it| it.source))
+        {
+            queues.check_trigger(queue, Cause::Closed);
+        }
+    }
+
+    /// A committed put triggers now, unless it has a trigger message already: its reader may have left, or a restart has lost that message.
+    pub(crate) fn end_doubt(&self, queues: &mut Queues, commits: bool) {
+        let triggered: BTreeSet<ObjectId> = self.triggers.iter().map(|it| it.source).collect();
+        for &(queue, at) in &self.puts {
+            if commits && !triggered.contains(&queue) && !self.delays.contains_key(&at) {
+                queues.arrive_again(queue, at);
+            }
+            queues.set_in_doubt(queue, at, false);
+        }
+        for (at, locked) in self.gets.iter() {
+            queues.set_in_doubt(locked.queue, at, false);
+        }
+    }
+
     /// Makes the reports of its deliveries ordinary puts, and drops what the store can supply later. Returns its gets.
     pub(crate) fn detach(&mut self) -> Vec<(ObjectId, Sequence)> {
         let gets: Vec<_> = self.gets.iter().map(|(at, it)| (it.queue, at)).collect();

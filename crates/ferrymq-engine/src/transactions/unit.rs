@@ -49,8 +49,6 @@ pub(crate) struct UnitOfWork {
     pub(crate) delays: BTreeMap<Sequence, Timestamp>,
     /// Set while an XA branch ends: the changes of its record. Its puts are stored already.
     pub(crate) branch_end: Option<Vec<Change>>,
-    /// It was prepared in an earlier run, and has lost its trigger messages.
-    pub(crate) is_recovered: bool,
 }
 
 #[derive(Debug)]
@@ -92,7 +90,6 @@ impl UnitOfWork {
             first_failure: None,
             delays: BTreeMap::new(),
             branch_end: None,
-            is_recovered: false,
         }
     }
 
@@ -158,6 +155,8 @@ pub(crate) struct PendingReport {
 /// Trigger messages that wait for the end of a unit of work.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct PendingTrigger {
+    /// The queue that is triggered.
+    pub(crate) source: ObjectId,
     pub(crate) queue: ObjectId,
     pub(crate) sequence: Sequence,
     /// Whether it is seen even if the unit of work is backed out.

@@ -7,8 +7,6 @@ use crate::api::{
     Answer, AttributedCause, BranchEnd, BranchId, BranchStatus, ConnectionId, Failure, Reply, Step,
 };
 use crate::handlers::commit::{CommitRecord, commit_handler};
-use crate::queues::Cause;
-use crate::work::BTreeSet;
 
 impl BackoutHandler<'_> {
     /// Stores the puts on their queues, where they stay uncommitted. So the commit needs neither depth nor space.
@@ -47,6 +45,7 @@ impl BackoutHandler<'_> {
         for (queue, sequence) in unit.detach() {
             self.queues.prepare_key(queue, sequence);
         }
+        unit.count_in_doubt(self.queues);
         let status = BranchStatus {
             id: branch,
             application: self
@@ -90,22 +89,20 @@ impl BackoutHandler<'_> {
             self.journal.write(step, record);
             return Ok(Reply::Done);
         };
-        let mut untriggered = BTreeSet::new();
-        if unit.is_recovered || !unit.delays.is_empty() {
-            untriggered.extend(unit.puts.iter().map(|(queue, _)| *queue));
-        }
+        let backout = match end {
+            BranchEnd::Commit | BranchEnd::Force(UnitOfWorkOutcome::Committed) => None,
+            BranchEnd::BackOut(cause) => Some(AttributedCause::said(cause)),
+            BranchEnd::Force(UnitOfWorkOutcome::BackedOut) | BranchEnd::Forget => {
+                Some(AttributedCause::backed_out())
+            }
+        };
+        unit.end_doubt(self.queues, backout.is_none());
         (unit.connection, unit.branch_end) = (connection, Some(record));
         let id = self.transactions.reopen(unit);
-        if let BranchEnd::BackOut(cause) = end {
-            self.back_out_quietly(step, id, &AttributedCause::said(cause));
-        } else if matches!(end, BranchEnd::Force(UnitOfWorkOutcome::BackedOut)) {
-            self.back_out_quietly(step, id, &AttributedCause::backed_out());
-        } else {
-            commit_handler!(self).commit_unit(step, id, CommitRecord::Nothing);
-        }
-        for queue in untriggered {
-            self.queues.check_trigger(queue, Cause::Closed);
-        }
+        match backout {
+            Some(cause) => self.back_out_quietly(step, id, &cause),
+            None => commit_handler!(self).commit_unit(step, id, CommitRecord::Nothing),
+        };
         Ok(Reply::Done)
     }
 }

@@ -274,6 +274,17 @@ impl PlacementService {
             obstacles.push(Obstacle { count: 1, text });
         }
         obstacles.extend(subscriptions(local).await);
+        match crate::application::list_branches(&local.handle.connect(), None)
+            .await
+            .map(|all| all.len() as u64)
+        {
+            Ok(0) => {}
+            Ok(count) => obstacles.push(Obstacle {
+                count,
+                text: format!("{name} has XA branches (see `ferrymq xa list`)"),
+            }),
+            Err(_) => obstacles.push(silent(name)),
+        }
         if count > 0 {
             let text = format!("{name} has {}", counted(count, "application connection"));
             obstacles.push(Obstacle { count, text });
