@@ -196,7 +196,12 @@ final class Wire extends ProviderWrapper<AmqpProvider> {
             request.onSuccess();
         } else {
             session.declare(following);
-            session.explain(result -> next.rollback(transaction, following, result), request);
+            WireSession.Step rollback = result -> next.rollback(transaction, following, result);
+            if (transaction.isInDoubt() && following != null) {
+                session.rollBackBroken(rollback, request);
+            } else {
+                session.explain(rollback, request);
+            }
         }
     }
 

@@ -7,6 +7,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import org.apache.qpid.jms.message.JmsInboundMessageDispatch;
 import org.apache.qpid.jms.meta.JmsConsumerInfo;
 import org.apache.qpid.jms.meta.JmsSessionInfo;
@@ -68,6 +69,10 @@ final class WireSession {
         return open != null && open.getId().equals(wanted) ? (Binary) wanted.getProviderTxId() : null;
     }
 
+    boolean isTransacted() {
+        return info.isTransacted();
+    }
+
     /** Whether it was restored without a transaction, as happens if the application is in a call at that moment. */
     boolean lacksTransaction() {
         return info.isTransacted() && transaction == null;
@@ -80,8 +85,7 @@ final class WireSession {
 
     /** Runs a step that fails deliveries, with the cause that this thread has set. */
     void explain(Step step, AsyncResult request) throws ProviderException {
-        // One transaction may roll back a sending session before the receiving one.
-        String cause = hasHadConsumer ? FailureCause.take() : null;
+        String cause = takeCause();
         if (cause == null) {
             step.run(request);
         } else {
@@ -89,16 +93,36 @@ final class WireSession {
         }
     }
 
+    /** One transaction may roll back a sending session before the receiving one. */
+    private String takeCause() {
+        return hasHadConsumer ? FailureCause.take() : null;
+    }
+
+    /**
+     * Rolls back a transaction that a reconnect has broken. Left to itself, Qpid JMS would return the prefetched messages and
+     * still deliver them from its buffer, or drop them from its buffer without returning them.
+     */
+    void rollBackBroken(Step rollback, AsyncResult request) {
+        withoutPrefetched(WireSession::receives, takeCause(), rollback, request);
+    }
+
     /** Fails the delivered messages at the queue manager. The prefetched ones return with them, or they would overtake them. */
     void recover(AsyncResult request) {
-        String cause = FailureCause.take();
-        Step fail = result -> amqp.acknowledge(info.getId(), ACK_TYPE.MODIFIED_FAILED, result);
+        withoutPrefetched(WireSession::hasDelivered, FailureCause.take(), result -> amqp.acknowledge(info.getId(), ACK_TYPE.MODIFIED_FAILED, result), request);
+    }
+
+    /** Runs a step while some consumers are stopped and have returned their prefetched messages. {@code cause} may be null. */
+    private void withoutPrefetched(Predicate<JmsConsumerInfo> chosen, String cause, Step step, AsyncResult request) {
         Executor io = amqp::scheduleExecuteAndPump;
-        report(CompletableFuture.supplyAsync(() -> consumers.stream().filter(WireSession::hasDelivered).toList(), io).thenCompose(busy ->
+        report(CompletableFuture.supplyAsync(() -> consumers.stream().filter(chosen).toList(), io).thenCompose(busy ->
                 forAll(busy, consumer -> result -> amqp.stop(consumer, result))
                         .thenRunAsync(() -> busy.forEach(WireSession::releasePrefetched), io)
-                        .thenCompose(done -> cause == null ? run(fail) : withCause(cause, fail))
+                        .thenCompose(done -> cause == null ? run(step) : withCause(cause, step))
                         .thenCompose(done -> forAll(busy, consumer -> result -> amqp.start(consumer, result)))), request);
+    }
+
+    private static boolean receives(JmsConsumerInfo consumer) {
+        return !consumer.isClosed() && !consumer.isBrowser();
     }
 
     private static boolean hasDelivered(JmsConsumerInfo consumer) {

@@ -9,18 +9,23 @@ import io.ferrymq.jms.CommitInDoubtException;
 import io.ferrymq.jms.FerryConnectionFactory;
 import jakarta.jms.Connection;
 import jakarta.jms.JMSException;
+import jakarta.jms.MessageConsumer;
 import jakarta.jms.Queue;
 import jakarta.jms.QueueConnection;
 import jakarta.jms.Session;
 import jakarta.jms.TransactionRolledBackException;
+import java.lang.reflect.Method;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import org.apache.qpid.jms.JmsConnection;
+import org.apache.qpid.jms.JmsMessageConsumer;
 import org.apache.qpid.jms.JmsQueue;
 import org.junit.jupiter.api.Test;
 
-/** What commit() says after its connection has failed. */
+/** What commit() and send() say after their connection has failed. */
 class Commits {
     static Future<Void> commit(Session session) {
         return Site.inBackground(() -> {
@@ -88,6 +93,35 @@ class Commits {
             assertEquals("9002", doubt.getErrorCode());
             relay.leadTo(Site.listener(1, "mq"));
             assertTrue(doubt.resolve());
+        }
+    }
+
+    /** Receives before and after a reconnect, fails to commit, and then commits each message of the queue. Returns them, sorted. */
+    static List<String> consumedAfterBrokenTransaction(Relay relay, Connection connection, Queue queue) throws Exception {
+        Site.put(queue, "a", "b", "c");
+        Session session = connection.createSession(Session.SESSION_TRANSACTED);
+        MessageConsumer consumer = session.createConsumer(queue);
+        connection.start();
+        consumer.receive(Site.PATIENCE);
+        relay.interrupt(connection);
+        consumer.receive(Site.PATIENCE);
+        Method buffered = JmsMessageConsumer.class.getDeclaredMethod("getMessageQueueSize");
+        assertTrue(buffered.trySetAccessible());
+        Site.await("the prefetch", () -> buffered.invoke(consumer).equals(2));
+        assertThrows(TransactionRolledBackException.class, session::commit);
+        List<String> committed = new ArrayList<>();
+        while (Set.copyOf(committed).size() < 3 || !Site.mqsc("DISPLAY QLOCAL(" + queue + ") CURDEPTH").contains("CURDEPTH(0)")) {
+            String text = Site.text(consumer.receive(Site.PATIENCE));
+            session.commit();
+            committed.add(text);
+        }
+        return committed.stream().sorted().toList();
+    }
+
+    @Test
+    void regressionABrokenTransactionLeavesNoReturnedMessageInTheBuffer() throws Exception {
+        try (Relay relay = new Relay(); Connection connection = relay.factory().createConnection()) {
+            assertEquals(List.of("a", "b", "c"), consumedAfterBrokenTransaction(relay, connection, Site.queue("")));
         }
     }
 
