@@ -37,6 +37,7 @@ final class Wire extends ProviderWrapper<AmqpProvider> {
     private final Origin origin;
     private final String clientId;
     private final ControlLink control;
+    private final ClosedSubscribers closedSubscribers;
     private final Map<JmsSessionId, WireSession> sessions = new ConcurrentHashMap<>();
     private final AtomicReference<ProviderException> failure = new AtomicReference<>();
     private volatile FerryConnection connection;
@@ -46,6 +47,7 @@ final class Wire extends ProviderWrapper<AmqpProvider> {
         listener = new DefaultProviderListener();
         this.origin = origin;
         this.clientId = clientId;
+        closedSubscribers = new ClosedSubscribers(amqp);
         control = new ControlLink(amqp, () -> {
             Session session = amqp.getProtonConnection().session();
             session.open();
@@ -91,7 +93,8 @@ final class Wire extends ProviderWrapper<AmqpProvider> {
             request.onSuccess();
             return;
         }
-        next.create(resource, new WrappedAsyncResult(request) {
+        String subscription = resource instanceof JmsConsumerInfo consumer ? consumer.getSubscriptionName() : null;
+        closedSubscribers.runAfter(subscription, result -> next.create(resource, result), new WrappedAsyncResult(request) {
             @Override
             public void onSuccess() {
                 remember(resource);
@@ -113,7 +116,15 @@ final class Wire extends ProviderWrapper<AmqpProvider> {
     @Override
     public void destroy(JmsResource resource, AsyncResult request) throws ProviderException {
         forget(resource);
+        if (resource instanceof JmsConsumerInfo consumer) {
+            closedSubscribers.add(consumer);
+        }
         next.destroy(resource, request);
+    }
+
+    @Override
+    public void unsubscribe(String subscription, AsyncResult request) throws ProviderException {
+        closedSubscribers.runAfter(subscription, result -> next.unsubscribe(subscription, result), request);
     }
 
     @Override

@@ -1,15 +1,18 @@
 package io.ferrymq.tests;
 
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.ferrymq.jms.FerryXAConnectionFactory;
 import jakarta.jms.IllegalStateRuntimeException;
+import jakarta.jms.JMSConsumer;
 import jakarta.jms.JMSException;
 import jakarta.jms.MessageConsumer;
 import jakarta.jms.MessageProducer;
 import jakarta.jms.Queue;
+import jakarta.jms.Topic;
 import jakarta.jms.TransactionInProgressRuntimeException;
 import jakarta.jms.XAConnection;
 import jakarta.jms.XAJMSContext;
@@ -22,8 +25,13 @@ import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Locale;
 import java.util.Set;
+import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import javax.transaction.xa.XAException;
 import javax.transaction.xa.XAResource;
@@ -228,6 +236,27 @@ class Branches {
             fails(XAException.XAER_RMFAIL, () -> own.recover(XAResource.TMSTARTRSCAN));
             fails(XAException.XAER_RMFAIL, () -> own.commit(xid, false));
             relay.leadTo(Site.listener(1, "mq"));
+        }
+    }
+
+    /** Spring's listener container does this under a transaction manager. */
+    @Test
+    void regressionEachBranchCanOpenTheSubscriptionAnew() throws Exception {
+        Topic topic = session.createTopic("news/" + in);
+        try (XAJMSContext context = Site.factory().createXAContext()) {
+            context.setClientID(in.toString());
+            context.createDurableConsumer(topic, "sub").close();
+            List<String> texts = IntStream.range(0, 20).mapToObj(String::valueOf).toList();
+            Site.put(topic, texts.toArray(new String[0]));
+            for (String text : texts) {
+                context.getXAResource().start(xid, XAResource.TMNOFLAGS);
+                try (JMSConsumer consumer = context.createDurableConsumer(topic, "sub")) {
+                    assertEquals(text, consumer.receiveBody(String.class, Site.PATIENCE));
+                }
+                context.getXAResource().end(xid, XAResource.TMSUCCESS);
+                context.getXAResource().commit(xid, true);
+            }
+            context.unsubscribe("sub");
         }
     }
 
