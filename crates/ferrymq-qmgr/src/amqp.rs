@@ -214,7 +214,7 @@ impl Server {
             settings,
             mut failover,
         } = self.gate.admit(peer, call, request, name).await?;
-        let library = control::Library::greet(request, &caller, wire.connection())?;
+        let library = control::Library::greet(request, &caller, visit.as_ref(), wire.connection())?;
         if visit.as_ref().is_some_and(Visit::is_of_group) {
             // The list would replace the addresses of the other members.
             failover.clear();

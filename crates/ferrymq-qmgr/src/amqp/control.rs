@@ -16,6 +16,7 @@ use ferrymq_proto::status::CallError;
 use ferrymq_types::{UnitOfWorkId, UnitOfWorkOutcome};
 
 use super::error_of;
+use super::group::Visit;
 use super::port::named_channel;
 use crate::application::Caller;
 use crate::ids;
@@ -37,10 +38,11 @@ pub(super) struct Library {
 }
 
 impl Library {
-    /// Tells the library what it needs to resolve a commit; it refuses a server that does not. `None` for a stock client.
+    /// Tells the library what it needs to resolve a commit and to repeat a send; it refuses a server that does not. `None` for a stock client.
     pub(super) fn greet(
         request: &OpenRequest,
         caller: &Caller,
+        visit: Option<&Visit>,
         connection: &mut Connection,
     ) -> Result<Option<Self>, Error> {
         if named_channel(request).is_none() {
@@ -55,6 +57,9 @@ impl Library {
             "ferrymq.qmid",
             caller.definitions().attributes.id.to_string(),
         );
+        if let Some(visit) = visit {
+            connection.add_property("ferrymq.members", visit.member_ids());
+        }
         Ok(Some(Self { unit_base }))
     }
 

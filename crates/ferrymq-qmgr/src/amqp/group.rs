@@ -312,6 +312,13 @@ impl Visit {
         &self.affinity.member
     }
 
+    /// The ids of the members that are asked before a repeated send is stored, with blanks between them.
+    pub(super) fn member_ids(&self) -> String {
+        let definitions = self.groups.replication.host().metadata().definitions();
+        let members = definitions.uniform_members(&self.cluster);
+        Vec::from_iter(members.map(|it| it.attributes.id.to_string())).join(" ")
+    }
+
     pub(super) const fn is_of_group(&self) -> bool {
         self.group.is_some()
     }

@@ -143,7 +143,8 @@ final class Dialer {
             Map<Symbol, Object> properties = amqp.getProtonConnection().getRemoteProperties();
             if (properties != null && properties.get(Symbol.valueOf("ferrymq.qmid")) instanceof String id
                     && properties.get(Symbol.valueOf("ferrymq.unit-base")) instanceof String base) {
-                return new Wire(amqp, new Origin(route, amqp.getProtonConnection().getRemoteContainer(), id, new BigInteger(base, 16)), clientId);
+                List<String> members = properties.get(Symbol.valueOf("ferrymq.members")) instanceof String ids ? List.of(ids.split(" ")) : List.of();
+                return new Wire(amqp, new Origin(route, amqp.getProtonConnection().getRemoteContainer(), id, new BigInteger(base, 16), members), clientId);
             }
             throw Reason.exception(Reason.FUNCTION_NOT_SUPPORTED, TOO_OLD, null);
         } catch (Exception failure) {

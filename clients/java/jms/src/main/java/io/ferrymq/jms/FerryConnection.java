@@ -8,38 +8,27 @@ import jakarta.jms.Queue;
 import jakarta.jms.ServerSessionPool;
 import jakarta.jms.Topic;
 import java.net.URI;
-import java.util.HashMap;
-import java.util.List;
-import java.util.Map;
 import java.util.UUID;
 import org.apache.qpid.jms.JmsConnection;
 import org.apache.qpid.jms.JmsSession;
 import org.apache.qpid.jms.meta.JmsConnectionInfo;
 import org.apache.qpid.jms.meta.JmsSessionInfo;
-import org.apache.qpid.jms.provider.Provider;
-import org.apache.qpid.jms.provider.ProviderFutureFactory;
-import org.apache.qpid.jms.provider.failover.FailoverProvider;
 
 /** A Qpid JMS connection that reconnects through the table, and whose sessions have exact commits. */
 class FerryConnection extends JmsConnection {
     static final URI TABLE = URI.create(FerryProviderFactory.SCHEME + "://ccdt:0");
 
-    private static final long RECONNECT_PAUSE_MAX_MS = 1000;
-
     private final Connector connector;
     private final Outcomes outcomes;
 
     FerryConnection(Settings settings, JmsConnectionInfo info) throws JMSException {
-        super(info, failover());
-        connector = new Connector(settings, info);
-        outcomes = new Outcomes(settings, info, connector);
+        this(settings, info, new Connector(settings, info));
     }
 
-    private static Provider failover() {
-        FailoverProvider failover = new FailoverProvider(List.of(TABLE), Map.of(), ProviderFutureFactory.create(new HashMap<>()));
-        failover.setMaxReconnectDelay(RECONNECT_PAUSE_MAX_MS);
-        failover.setWarnAfterReconnectAttempts(0);
-        return failover;
+    private FerryConnection(Settings settings, JmsConnectionInfo info, Connector connector) throws JMSException {
+        super(info, new Failover(connector, settings.isXa()));
+        this.connector = connector;
+        outcomes = new Outcomes(settings, info, connector);
     }
 
     final void open(ExceptionListener listener) throws JMSException {

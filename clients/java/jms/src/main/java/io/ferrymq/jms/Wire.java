@@ -74,6 +74,11 @@ final class Wire extends ProviderWrapper<AmqpProvider> {
         return clientId.equals(info.getClientId());
     }
 
+    /** Whether a send that is written now can take effect without a commit. */
+    boolean storesAtOnce(JmsOutboundMessageDispatch envelope) {
+        return failure() == null && session(envelope.getProducerId().getParentId()).filter(WireSession::isTransacted).isEmpty();
+    }
+
     CompletableFuture<String> prepare(JmsSessionId sessionId, JmsTransactionId transaction, BranchId xid) throws JMSException {
         WireSession session = sessions.get(sessionId);
         Binary id = session == null ? null : session.idOf(transaction);

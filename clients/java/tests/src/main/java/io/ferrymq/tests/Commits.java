@@ -10,6 +10,7 @@ import io.ferrymq.jms.FerryConnectionFactory;
 import jakarta.jms.Connection;
 import jakarta.jms.JMSException;
 import jakarta.jms.MessageConsumer;
+import jakarta.jms.MessageProducer;
 import jakarta.jms.Queue;
 import jakarta.jms.QueueConnection;
 import jakarta.jms.Session;
@@ -23,6 +24,7 @@ import java.util.concurrent.Future;
 import org.apache.qpid.jms.JmsConnection;
 import org.apache.qpid.jms.JmsMessageConsumer;
 import org.apache.qpid.jms.JmsQueue;
+import org.junit.jupiter.api.Assertions;
 import org.junit.jupiter.api.Test;
 
 /** What commit() and send() say after their connection has failed. */
@@ -122,6 +124,43 @@ class Commits {
     void regressionABrokenTransactionLeavesNoReturnedMessageInTheBuffer() throws Exception {
         try (Relay relay = new Relay(); Connection connection = relay.factory().createConnection()) {
             assertEquals(List.of("a", "b", "c"), consumedAfterBrokenTransaction(relay, connection, Site.queue("")));
+        }
+    }
+
+    /** Loses the answer to a send, and reconnects to a node. Returns the send's error code, or "stored". */
+    static String repeatAt(int node, Relay relay, FerryConnectionFactory factory, Queue queue, boolean hasId) throws Exception {
+        relay.leadTo(Site.listener(1, "mq"));
+        try (Connection connection = factory.createConnection()) {
+            Session session = connection.createSession();
+            MessageProducer producer = session.createProducer(queue);
+            producer.setDisableMessageID(!hasId);
+            relay.loseAnswers();
+            Future<String> result = Site.inBackground(() -> {
+                try {
+                    producer.send(session.createTextMessage("payment"));
+                    return "stored";
+                } catch (JMSException failure) {
+                    return failure.getErrorCode();
+                }
+            });
+            assertEquals("payment", Site.text(Site.take(queue)));
+            relay.leadTo(Site.listener(node, "mq"));
+            relay.interrupt(connection);
+            String code = result.get();
+            connection.start();
+            Assertions.assertNull(session.createConsumer(queue).receiveNoWait());
+            return code;
+        }
+    }
+
+    @Test
+    void regressionASendIsRepeatedOnlyWhereItIsRecognised() throws Exception {
+        Queue queue = new JmsQueue("ORDERS");
+        try (Relay relay = new Relay()) {
+            FerryConnectionFactory factory = Site.factory(Site.table(Site.entry(relay.address(), "")), "*QM1");
+            assertEquals("stored", repeatAt(1, relay, factory, queue, true));
+            assertEquals("9002", repeatAt(2, relay, factory, queue, true));
+            assertEquals("9002", repeatAt(1, relay, factory, queue, false));
         }
     }
 

@@ -56,6 +56,16 @@ class Uniform {
         }
     }
 
+    /** A client id without subscriptions does not return to its member, so the second member must ask the first. */
+    @Test
+    void anUnansweredSendIsRepeatedWithinTheCluster() throws Exception {
+        try (Relay relay = new Relay()) {
+            FerryConnectionFactory factory = Site.factory(Site.table(Site.entry(relay.address(), "")), "*QM1");
+            factory.setClientID("payments");
+            assertEquals("stored", Commits.repeatAt(2, relay, factory, Site.queue(""), true));
+        }
+    }
+
     @Test
     void aSuspendedMemberMovesAConnectionWhoseCommitsStayExact() throws Exception {
         Queue queue = new JmsQueue("ORDERS");

@@ -1,0 +1,88 @@
+package io.ferrymq.jms;
+
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import org.apache.qpid.jms.message.JmsOutboundMessageDispatch;
+import org.apache.qpid.jms.meta.JmsResource;
+import org.apache.qpid.jms.provider.AsyncResult;
+import org.apache.qpid.jms.provider.Provider;
+import org.apache.qpid.jms.provider.ProviderException;
+import org.apache.qpid.jms.provider.ProviderFutureFactory;
+import org.apache.qpid.jms.provider.exceptions.ProviderSendTimedOutException;
+import org.apache.qpid.jms.provider.failover.FailoverProvider;
+
+/** Qpid's failover, which repeats unanswered calls on the next wire, without the repeats that would do harm. */
+final class Failover extends FailoverProvider {
+    private static final long RECONNECT_PAUSE_MAX_MS = 1000;
+    /** How long a queue manager recognises a repeated send. */
+    private static final long REPEAT_WINDOW_MS = TimeUnit.MINUTES.toMillis(10);
+
+    private final Connector connector;
+    private final boolean isXa;
+
+    Failover(Connector connector, boolean isXa) {
+        super(List.of(FerryConnection.TABLE), Map.of(), ProviderFutureFactory.create(new HashMap<>()));
+        this.connector = connector;
+        this.isXa = isXa;
+        setMaxReconnectDelay(RECONNECT_PAUSE_MAX_MS);
+        setWarnAfterReconnectAttempts(0);
+    }
+
+    @Override
+    public void send(JmsOutboundMessageDispatch envelope, AsyncResult request) throws ProviderException {
+        if (envelope.isSendAsync() || envelope.isPresettle()) {
+            // These are complete once they are written, and so are never written twice.
+            super.send(envelope, request);
+        } else {
+            checkClosed();
+            new Send(envelope, request).run();
+        }
+    }
+
+    /** A send that is repeated only where it cannot be stored twice. */
+    private final class Send extends FailoverRequest {
+        private final JmsOutboundMessageDispatch envelope;
+        /** The first queue manager that may have stored it; null while none can have. */
+        private volatile Origin first;
+        private volatile Deadline window;
+
+        Send(JmsOutboundMessageDispatch envelope, AsyncResult request) {
+            super(request, getSendTimeout());
+            this.envelope = envelope;
+        }
+
+        @Override
+        public void doTask(Provider provider) throws ProviderException {
+            Wire wire = connector.current();
+            String obstacle = first == null ? null : obstacle(wire.origin());
+            if (obstacle != null) {
+                String text = first.name() + " may have stored this message before the connection was lost. It was not sent again, because " + obstacle
+                        + "; check at the receiver before you repeat it, or send in transactions";
+                onFailure(new ProviderException(text, Reason.exception(Reason.IN_DOUBT, text, null)));
+                return;
+            }
+            if (first == null && wire.storesAtOnce(envelope)) {
+                window = new Deadline(REPEAT_WINDOW_MS);
+                first = wire.origin();
+            }
+            provider.send(envelope, this);
+        }
+
+        private String obstacle(Origin now) {
+            if (!now.knowsSendsOf(first)) {
+                return "the new connection leads to another queue manager, " + now.name();
+            }
+            if (!envelope.getMessage().getFacade().isPersistent() || envelope.getMessage().getFacade().getProviderMessageIdObject() == null) {
+                return "only a persistent message with a message id is recognised as a repeat";
+            }
+            return window.hasPassed() ? "a repeat is recognised for only ten minutes" : null;
+        }
+
+        @Override
+        protected ProviderException createTimedOutException() {
+            return new ProviderSendTimedOutException("sendTimeout has passed; the message may have been stored", envelope.getMessage());
+        }
+    }
+}
