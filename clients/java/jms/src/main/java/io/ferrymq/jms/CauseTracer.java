@@ -5,10 +5,24 @@ import org.apache.qpid.jms.tracing.TraceableMessage;
 
 /** Notes the exceptions of listeners, which Qpid JMS shows only to its tracer. */
 record CauseTracer(JmsTracer next) implements JmsTracer {
+    private static final ThreadLocal<FerryXASession> DELIVERING = new ThreadLocal<>();
+
+    /** This thread is about to call a listener of that session. */
+    static void noteDelivery(FerryXASession session) {
+        DELIVERING.set(session);
+    }
+
     @Override
     public void asyncDeliveryComplete(TraceableMessage message, DeliveryOutcome outcome, Throwable failure) {
+        FerryXASession session = DELIVERING.get();
+        if (session != null) {
+            DELIVERING.remove();
+        }
         if (failure != null) {
             FailureCause.set(failure);
+            if (session != null) {
+                session.returnStrayWork(failure);
+            }
         }
         next.asyncDeliveryComplete(message, outcome, failure);
     }

@@ -41,6 +41,18 @@ final class Failover extends FailoverProvider {
         }
     }
 
+    @Override
+    public void start(JmsResource resource, AsyncResult request) throws ProviderException {
+        checkClosed();
+        new FlowChange(resource, true, request).run();
+    }
+
+    @Override
+    public void stop(JmsResource resource, AsyncResult request) throws ProviderException {
+        checkClosed();
+        new FlowChange(resource, false, request).run();
+    }
+
     /** A send that is repeated only where it cannot be stored twice. */
     private final class Send extends FailoverRequest {
         private final JmsOutboundMessageDispatch envelope;
@@ -83,6 +95,33 @@ final class Failover extends FailoverProvider {
         @Override
         protected ProviderException createTimedOutException() {
             return new ProviderSendTimedOutException("sendTimeout has passed; the message may have been stored", envelope.getMessage());
+        }
+    }
+
+    /** A rollback stops and starts its consumers. Under XA that must not wait for a reconnect, while the other resources hold their locks. */
+    private final class FlowChange extends FailoverRequest {
+        private final JmsResource resource;
+        private final boolean starts;
+
+        FlowChange(JmsResource resource, boolean starts, AsyncResult request) {
+            super(request, getRequestTimeout());
+            this.resource = resource;
+            this.starts = starts;
+        }
+
+        @Override
+        public void doTask(Provider provider) throws ProviderException {
+            if (starts) {
+                provider.start(resource, this);
+            } else {
+                provider.stop(resource, this);
+            }
+        }
+
+        /** A reconnect starts every consumer. */
+        @Override
+        public boolean succeedsWhenOffline() {
+            return isXa;
         }
     }
 }

@@ -60,12 +60,35 @@ final class FerryXASession extends JmsSession implements XAQueueSession, XATopic
         }
     }
 
-    /** Rolls back. If that fails, the work has ended with its session or connection. */
+    /** Rolls back, also on a thread that its transaction manager has interrupted. */
     void discard() {
+        boolean wasInterrupted = Thread.interrupted();
         try {
             super.rollback();
         } catch (JMSException failure) {
-            LOG.debug("the session failed before its rollback", failure);
+            if (!isClosed()) {
+                abandon(failure);
+            }
+        } finally {
+            if (wasInterrupted) {
+                Thread.currentThread().interrupt();
+            }
+        }
+    }
+
+    /** After a failed rollback the consumers stay stopped, and the work may stay open. Closing ends it, and tells the application. */
+    private void abandon(JMSException cause) {
+        LOG.warn("closing an XA session whose rollback has failed", cause);
+        try {
+            try {
+                if (shutdown(cause)) {
+                    owner.onAsyncException(cause);
+                }
+            } finally {
+                doClose();
+            }
+        } catch (JMSException failure) {
+            LOG.debug("the session has ended with its connection", failure);
         }
     }
 
@@ -108,7 +131,14 @@ final class FerryXASession extends JmsSession implements XAQueueSession, XATopic
     void unload() {
         loaded.set(null);
         if (branch.hasWorkWithoutBranch()) {
-            FailureCause.set(new JMSException("the container started no transaction for the message"));
+            returnStrayWork(new JMSException("the container started no transaction for the message"));
+        }
+    }
+
+    /** Rolls back what was received outside a branch, because the next branch would consume it. */
+    void returnStrayWork(Throwable cause) {
+        if (branch.hasWorkWithoutBranch()) {
+            FailureCause.set(cause);
             discard();
             finishBranch();
         }

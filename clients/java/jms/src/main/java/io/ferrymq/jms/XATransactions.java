@@ -37,6 +37,9 @@ final class XATransactions extends ExactTransactions {
                     super.acknowledge(connection, envelope, ACK_TYPE.RELEASED);
                     throw refusal;
                 }
+                if (consumer.isListener()) {
+                    CauseTracer.noteDelivery(session);
+                }
             }
             super.acknowledge(connection, envelope, type);
         }

@@ -239,6 +239,76 @@ class Branches {
         }
     }
 
+    @Test
+    void regressionABranchWithAConsumerEndsDuringAnOutage() throws Exception {
+        Site.put(in, "a", "b");
+        MessageConsumer consumer = session.createConsumer(in);
+        resource.start(xid, XAResource.TMNOFLAGS);
+        consumer.receive(Site.PATIENCE);
+        resource.end(xid, XAResource.TMSUCCESS);
+        relay.leadTo(null);
+        relay.cut();
+        resource.rollback(xid);
+        relay.leadTo(Site.listener(1, "mq"));
+        Site.await("the reconnect", () -> Site.mqsc("DISPLAY QSTATUS(" + in + ") IPPROCS").contains("IPPROCS(1)") && recovered().isEmpty());
+        assertEquals(Set.of("a", "b"), Set.of(commitOne(consumer), commitOne(consumer)));
+    }
+
+    private String commitOne(MessageConsumer consumer) throws Exception {
+        resource.start(xid, XAResource.TMNOFLAGS);
+        String text = Site.text(consumer.receive(Site.PATIENCE));
+        resource.end(xid, XAResource.TMSUCCESS);
+        resource.commit(xid, true);
+        return text;
+    }
+
+    @Test
+    void regressionAnInterruptedRollbackLeavesNoConsumerStopped() throws Exception {
+        Site.put(in, "a");
+        MessageConsumer consumer = session.createConsumer(in);
+        resource.start(xid, XAResource.TMNOFLAGS);
+        consumer.receive(Site.PATIENCE);
+        Thread.currentThread().interrupt();
+        resource.rollback(xid);
+        assertTrue(Thread.interrupted());
+        assertEquals("a", commitOne(consumer));
+
+        resource.start(xid, XAResource.TMNOFLAGS);
+        relay.loseRequests();
+        FutureTask<Void> rollback = new FutureTask<>(() -> {
+            resource.rollback(xid);
+            return null;
+        });
+        Thread reaper = new Thread(rollback);
+        reaper.start();
+        relay.awaitLoss();
+        reaper.interrupt();
+        relay.interrupt(connection);
+        rollback.get();
+        assertThrows(JMSException.class, consumer::receiveNoWait);
+    }
+
+    @Test
+    void regressionTheMessageOfAListenerThatFailsBeforeItsBranchDoesNotJoinTheNext() throws Exception {
+        Site.put(in, "fails", "works");
+        BlockingQueue<String> committed = new LinkedBlockingQueue<>();
+        AtomicBoolean hasFailed = new AtomicBoolean();
+        try (MessageConsumer consumer = session.createConsumer(in)) {
+            consumer.setMessageListener(message -> {
+                if (!hasFailed.getAndSet(true)) {
+                    throw new IllegalArgumentException("no transaction manager");
+                }
+                assertDoesNotThrow(() -> {
+                    resource.start(xid, XAResource.TMNOFLAGS);
+                    resource.end(xid, XAResource.TMSUCCESS);
+                    resource.commit(xid, true);
+                    committed.add(Site.text(message));
+                });
+            });
+            assertEquals(List.of("fails", "works"), List.of(committed.take(), committed.take()));
+        }
+    }
+
     /** Spring's listener container does this under a transaction manager. */
     @Test
     void regressionEachBranchCanOpenTheSubscriptionAnew() throws Exception {
