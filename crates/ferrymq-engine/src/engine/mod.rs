@@ -309,7 +309,10 @@ impl Engine {
 
     /// The non-persistent messages that a clean stop keeps: those of `NPMCLASS(HIGH)` queues, unless a channel may have sent them.
     pub fn kept_over_restart(&self) -> impl Iterator<Item = DumpItem> {
-        self.queues.kept_over_restart(&self.bodies)
+        let branches = self.transactions.branches().units();
+        let prepared = branches.flat_map(|unit| unit.puts.iter().map(|(_, at)| *at));
+        self.queues
+            .kept_over_restart(&self.bodies, prepared.collect())
     }
 
     /// Takes the data of a non-persistent message that [`crate::EngineBuilder::message`] was given, before the first step. Without

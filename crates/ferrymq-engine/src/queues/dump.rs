@@ -11,7 +11,7 @@ use super::queue::QueueState;
 use crate::api::{DumpItem, State};
 use crate::bodies::Bodies;
 use crate::entry::{Entry, row_of};
-use crate::work::{Bookmark, Page};
+use crate::work::{BTreeSet, Bookmark, Page};
 
 /// Where a pass over the messages of all queues continues.
 pub(crate) type MessageBookmark = Bookmark<ObjectId, Bookmark<Sequence>>;
@@ -56,19 +56,27 @@ impl Queues {
         Some((row, Arc::clone(message)))
     }
 
-    /// The non-persistent messages of `NPMCLASS(HIGH)` queues that no channel may have sent.
-    pub(crate) fn kept_over_restart(&self, bodies: &Bodies) -> impl Iterator<Item = DumpItem> {
+    /// The non-persistent messages of `NPMCLASS(HIGH)` queues that no channel may have sent. Recovery hides the `prepared` puts again.
+    pub(crate) fn kept_over_restart(
+        &self,
+        bodies: &Bodies,
+        prepared: BTreeSet<Sequence>,
+    ) -> impl Iterator<Item = DumpItem> {
         let queues = self.by_id.values().filter(|q| {
             q.definition.as_ref().is_some_and(|d| {
                 d.non_persistent_class == NonPersistentClass::High
                     && d.definition_type != DefinitionType::TemporaryDynamic
             })
         });
-        queues.flat_map(move |q| {
-            q.entries(Excluded(q.purged_up_to))
-                .filter(|(_, entry)| !entry.is_persistent() && entry.state != State::Channel)
-                .filter_map(move |(sequence, entry)| dump_item(bodies, q, sequence, &entry))
-        })
+        queues
+            .flat_map(|q| q.entries(Excluded(q.purged_up_to)).map(move |it| (q, it)))
+            .filter(|(_, (_, entry))| !entry.is_persistent() && entry.state != State::Channel)
+            .filter_map(move |(q, (sequence, mut entry))| {
+                if prepared.contains(&sequence) {
+                    entry.state = State::Locked;
+                }
+                dump_item(bodies, q, sequence, &entry)
+            })
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ferrymq_objects::NonPersistentClass;
 use ferrymq_types::{Position, ReasonCode, UnitOfWorkOutcome};
 
 use super::harness::{C1, C2, World, definitions, put, put_np, queue_name, unit};
@@ -270,6 +271,20 @@ fn a_recovered_branch_keeps_delays_and_expires_nothing() {
     assert!(w.is_empty("FIFO"));
     w.pass(2 * HOUR);
     assert_eq!(w.browse_texts("FIFO"), ["delayed"]);
+}
+
+#[test]
+fn regression_a_clean_stop_saves_prepared_puts_but_no_open_ones() {
+    let mut w = World::new();
+    w.alter_local("A", |q| q.non_persistent_class = NonPersistentClass::High);
+    for (number, text) in [(1, "prepared"), (2, "open")] {
+        w.begin(C1, unit(number));
+        w.put(under(number, put_np("A", text)));
+    }
+    w.done(C1, prepare(1));
+    let kept = w.engine.kept_over_restart();
+    let bodies = Vec::from_iter(kept.map(|it| it.message.unwrap().body.clone()));
+    assert_eq!(bodies, ["prepared"]);
 }
 
 #[test]
