@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import com.sun.net.httpserver.HttpServer;
 import io.ferrymq.jms.FerryConnectionFactory;
 import io.ferrymq.jms.FerryInitialContextFactory;
+import io.ferrymq.jms.FerryXAConnectionFactory;
 import jakarta.jms.Connection;
 import jakarta.jms.ConnectionFactory;
 import jakarta.jms.InvalidClientIDException;
@@ -14,6 +15,7 @@ import jakarta.jms.JMSException;
 import jakarta.jms.JMSSecurityException;
 import jakarta.jms.MessageProducer;
 import jakarta.jms.Session;
+import jakarta.jms.XAJMSContext;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -30,6 +32,9 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import javax.naming.NamingException;
 import javax.net.ssl.SSLContext;
+import javax.transaction.xa.XAException;
+import javax.transaction.xa.XAResource;
+import javax.transaction.xa.Xid;
 import org.apache.qpid.jms.JmsConnection;
 import org.apache.qpid.jms.JmsConnectionFactory;
 import org.apache.qpid.jms.JmsQueue;
@@ -187,7 +192,7 @@ class Connecting {
     }
 
     @Test
-    void connAuthChecksThePassword() throws Exception {
+    void connAuthChecksThePasswordAndDecidesWhoOwnsABranch() throws Exception {
         Site.harness("expect", "FMQ9302E");
         Path password = Files.writeString(Site.DIRECTORY.resolve("shop.pw"), "only for this test");
         Site.ferrymq("auth", "user", "add", "shop", "--group", "Applications", "--new-password-file", password.toString());
@@ -198,6 +203,21 @@ class Connecting {
             assertTrue(Site.ferrymq("mqsc", "QM3", "-e", "DISPLAY CONN(*) ALL").contains("USERID(shop)"));
         }
         assertThrows(JMSSecurityException.class, () -> factory.createConnection("shop", "wrong"));
+        branchesBelongToTheirUser(Files.readString(password));
+    }
+
+    private static void branchesBelongToTheirUser(String password) throws XAException {
+        FerryXAConnectionFactory factory = Site.factory(Site.CCDT, "QM3");
+        try (XAJMSContext shop = factory.createXAContext("shop", password); XAJMSContext app = factory.createXAContext()) {
+            Xid xid = new TestXid("shop");
+            shop.getXAResource().start(xid, XAResource.TMNOFLAGS);
+            shop.createProducer().send(new JmsQueue("ORDERS"), "private");
+            shop.getXAResource().end(xid, XAResource.TMSUCCESS);
+            shop.getXAResource().prepare(xid);
+            assertEquals(0, app.getXAResource().recover(XAResource.TMSTARTRSCAN).length);
+            assertEquals(XAException.XAER_NOTA, assertThrows(XAException.class, () -> app.getXAResource().commit(xid, false)).errorCode);
+            shop.getXAResource().rollback(xid);
+        }
     }
 
     @Test
