@@ -3,14 +3,13 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use tokio::process::Command;
 use tokio::task::JoinHandle;
 
 use super::history::Flow;
 use super::program::Program;
 use super::python::{self, Interface};
 use super::workload::World;
-use super::{HOSTS, join, routed};
+use super::{HOSTS, jms, join, routed};
 use crate::cluster::Nodes;
 
 pub(super) struct Applications {
@@ -66,10 +65,10 @@ impl Applications {
         );
     }
 
-    pub(super) fn start_jms(&mut self, mut command: Command) {
-        let program = Program::start(&self.world, "JMS client".to_owned(), &mut command);
+    pub(super) fn start_jms(&mut self, mut client: jms::Client) {
+        let program = Program::start(&self.world, client.name.to_owned(), &mut client.command);
         self.programs.push(program);
-        self.flows.extend(Flow::JMS);
+        self.flows.extend(client.flows);
     }
 
     pub(super) fn flows(&self) -> Vec<Flow> {

@@ -25,6 +25,8 @@ impl Flow {
     pub(super) const ASYNCIO: Self = Self::local(6);
     /// Of QM1 and QM2.
     pub(super) const JMS: [Self; 2] = [Self::local(7), Self::local(8)];
+    /// Of QM1 and QM2.
+    pub(super) const JAVA: [Self; 2] = [Self::local(9), Self::local(10)];
 
     /// A flow that is consumed wherever it was put, in no fixed order. `from` is 0, and `to` only tells these flows apart.
     const fn local(id: usize) -> Self {

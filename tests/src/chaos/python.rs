@@ -7,7 +7,7 @@ use tokio::process::Command;
 
 use super::history::Flow;
 use super::program::Program;
-use super::routed::{FROM_ASYNCIO, FROM_PYTHON};
+use super::routed::{FROM_ASYNCIO, FROM_PYTHON, set_environment};
 use super::workload::World;
 use crate::cluster::Nodes;
 use crate::skip::skipped_as;
@@ -56,24 +56,16 @@ pub(super) fn start(
         );
         return None;
     };
-    let tls = nodes.application(1).tls.expect("applications use TLS");
-    let (certificate, key) = tls.certificate_and_key.expect("a client certificate");
     let mut command = Command::new(python);
-    command
-        .args([
-            PROGRAM,
-            interface.name,
-            &interface.flow.to_string(),
-            interface.put_queue,
-            get_queue,
-            &seed.to_string(),
-        ])
-        .env_remove("FERRYMQ_URL")
-        .env_remove("MQSERVER")
-        .env("MQCCDTURL", ccdt)
-        .env("FERRYMQ_CA", tls.authorities)
-        .env("FERRYMQ_CERT", certificate)
-        .env("FERRYMQ_KEY", key);
+    command.args([
+        PROGRAM,
+        interface.name,
+        &interface.flow.to_string(),
+        interface.put_queue,
+        get_queue,
+        &seed.to_string(),
+    ]);
+    set_environment(&mut command, nodes, ccdt);
     let name = format!("Python client ({})", interface.name);
     Some(Program::start(world, name, &mut command))
 }

@@ -119,6 +119,7 @@ fn label_of(flow: Flow) -> &'static str {
         Flow::INNOCENT => "prefetched with poison",
         Flow::POISON => "poison",
         _ if Flow::JMS.contains(&flow) => "AMQP, Qpid JMS producer",
+        _ if Flow::JAVA.contains(&flow) => "CCDT, Java producer, XA",
         _ if flow.persistent => "persistent",
         _ if is_fast(flow.from, flow.to) => "non-persistent, fast",
         _ => "non-persistent, normal",

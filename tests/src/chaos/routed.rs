@@ -14,6 +14,7 @@ use ferrymq_client::{
 use ferrymq_types::ReasonCode;
 use rand::RngExt as _;
 use serde_json::json;
+use tokio::process::Command;
 use tokio::task::JoinSet;
 
 use super::HOSTS;
@@ -26,7 +27,8 @@ pub(super) const FROM_RUST: &str = "FROM.RUST";
 pub(super) const FROM_PYTHON: &str = "FROM.PYTHON";
 pub(super) const FROM_ASYNCIO: &str = "FROM.ASYNCIO";
 pub(super) const FROM_JMS: &str = "FROM.JMS";
-pub(super) const QUEUES: [&str; 4] = [FROM_RUST, FROM_PYTHON, FROM_ASYNCIO, FROM_JMS];
+pub(super) const FROM_JAVA: &str = "FROM.JAVA";
+pub(super) const QUEUES: [&str; 5] = [FROM_RUST, FROM_PYTHON, FROM_ASYNCIO, FROM_JMS, FROM_JAVA];
 
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(120);
 const PAUSE_MAX: Duration = Duration::from_millis(150);
@@ -79,6 +81,19 @@ pub(super) fn write_ccdt(nodes: &Nodes, copies: Copies) -> PathBuf {
     let path = nodes.data(1).with_file_name("ccdt.json");
     std::fs::write(&path, json!({"channel": entries}).to_string()).expect("write the CCDT");
     path
+}
+
+/// Gives a program the CCDT and the application's certificate, in the variables that every client reads.
+pub(super) fn set_environment(command: &mut Command, nodes: &Nodes, ccdt: &Path) {
+    let tls = nodes.application(1).tls.expect("applications use TLS");
+    let (certificate, key) = tls.certificate_and_key.expect("a client certificate");
+    command
+        .env_remove("FERRYMQ_URL")
+        .env_remove("MQSERVER")
+        .env("MQCCDTURL", ccdt)
+        .env("FERRYMQ_CA", tls.authorities)
+        .env("FERRYMQ_CERT", certificate)
+        .env("FERRYMQ_KEY", key);
 }
 
 pub(super) async fn connect(nodes: &Nodes, ccdt: &Path, name: &str) -> Connection {

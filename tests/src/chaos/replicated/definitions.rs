@@ -8,7 +8,7 @@ use super::cluster::{BACKLOG, Cluster, FILLER, PROBE, ensure};
 use super::failover::LARGE;
 use super::pipeline::token_put;
 use crate::chaos::history::Outcome;
-use crate::chaos::routed::{FROM_ASYNCIO, FROM_JMS, FROM_PYTHON, FROM_RUST};
+use crate::chaos::routed;
 use crate::chaos::workload::Trouble;
 use crate::chaos::{HOSTS, Verdict, eventually};
 use crate::traffic::put_to;
@@ -34,22 +34,9 @@ pub(super) async fn define_all(cluster: &Cluster) -> Verdict {
 
 fn commands(cluster: &Cluster, qmgr: usize) -> Vec<String> {
     const TLS: &str = "REPLACE SSLCIPH(ANY_TLS12_OR_HIGHER)";
-    let queues = [
-        "IN",
-        "DLQ",
-        BACKLOG,
-        PROBE,
-        FILLER,
-        LARGE,
-        FROM_RUST,
-        FROM_PYTHON,
-        FROM_ASYNCIO,
-        FROM_JMS,
-    ];
-    let mut commands =
-        Vec::from(queues.map(|queue| {
-            format!("DEFINE QLOCAL({queue}) REPLACE DEFPSIST(YES) MAXDEPTH(1000000)")
-        }));
+    let queues = ["IN", "DLQ", BACKLOG, PROBE, FILLER, LARGE];
+    let define = |queue| format!("DEFINE QLOCAL({queue}) REPLACE DEFPSIST(YES) MAXDEPTH(1000000)");
+    let mut commands = Vec::from_iter(queues.into_iter().chain(routed::QUEUES).map(define));
     commands.extend([
         "ALTER QMGR DEADQ(DLQ)".to_owned(),
         "SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('app') AUTHADD(CONNECT,INQ)".to_owned(),

@@ -1,8 +1,8 @@
 //! Chaos runs with three queue managers, each replicated on all of three or five nodes.
 //!
 //! QM1 and QM2 exchange pipelined messages over channels in both directions, and the Rust and Python clients use all three. Qpid JMS
-//! uses the first two. The queue managers start as single copies and are converted under load. Then each case runs once, followed by
-//! random faults. At the end the stores of all nodes are compared.
+//! and the Java library use the first two. The queue managers start as single copies and are converted under load. Then each case runs
+//! once, followed by random faults. At the end the stores of all nodes are compared.
 
 mod case;
 mod cluster;
@@ -94,7 +94,7 @@ async fn exercise(
 ) -> Verdict {
     let world = Arc::clone(&cluster.chaos.world);
     // Before the nodes start, so that the compiler takes no CPU time from them.
-    let jms = jms::command(&cluster.nodes, cluster.chaos.plan.seed);
+    let stock = jms::Client::stock(&cluster.nodes, cluster.chaos.plan.seed);
     for node in cluster.nodes.numbers() {
         cluster.slow_disks.start(&mut cluster.nodes, node);
     }
@@ -136,9 +136,10 @@ async fn exercise(
     Box::pin(applications.start_routed(&cluster.nodes, &ccdt, cluster.chaos.plan.seed)).await;
     cluster.chaos.flows = applications.flows();
     cluster.recover().await;
-    // Last: a starting JVM may cause an election, which only its own first connect survives.
-    if let Some(command) = jms {
-        applications.start_jms(command);
+    // Last, and one at a time: a starting JVM may cause an election, which only its own first connect survives.
+    let library = jms::Client::library(&cluster.nodes, &ccdt, cluster.chaos.plan.seed);
+    for client in [library, stock].into_iter().flatten() {
+        applications.start_jms(client);
         cluster.chaos.flows = applications.flows();
         cluster.recover().await;
     }
