@@ -207,6 +207,57 @@ def test_a_trace_follows_its_message_and_finds_the_dead_letter(
     assert context_of(rest.post("/api/v1/queues/LATE/messages:get?qmgr=QM3").headers) == CONTEXT
 
 
+def test_aliases_ordered_queues_and_subscriptions_keep_a_trace(cluster: Cluster) -> None:
+    ordered = cluster.queue("QM1", "ORDERKEY('*')").name
+    cluster.mqsc(
+        "QM1",
+        f"DEFINE QALIAS(TO.ORDERED) TARGET({ordered})",
+        f"DEFINE QREMOTE(VIA.QM2) RNAME({ordered}) RQMNAME(QM2)",
+        "DEFINE TOPIC(ROUTES) TOPICSTR('routes')",
+        "DEFINE QALIAS(TO.ROUTES) TARGET(ROUTES) TARGTYPE(TOPIC)",
+    )
+    traced = [f"--property={name}={value}" for name, value in CONTEXT.items()]
+
+    def received(qmgr: str, *command: str) -> tuple[str, dict[str, str]]:
+        line = cluster.cli(qmgr, *command, "--count=1", f"--wait={PATIENCE}s", "-ondjson")
+        return json.loads(line)["body"], context_of(json.loads(line)["properties"])
+
+    # Two of the members forward the put to the queue's home.
+    for qmgr, name in [("QM1", "VIA.QM2"), *((it, "TO.ORDERED") for it in cluster.origins)]:
+        cluster.cli(qmgr, "put", name, qmgr, *traced)
+        assert received("QM1", "get", ordered) == (qmgr, CONTEXT), name
+    cluster.cli("QM1", "pub", "routes", "retained", "--retain", *traced)
+    assert received("QM2", "sub", "routes", "--durable=routes") == ("retained", CONTEXT)
+    cluster.cli("QM3", "put", "TO.ROUTES", "durable", *traced)
+    assert received("QM2", "sub", "routes", "--durable=routes") == ("durable", CONTEXT)
+
+
+@pytest.mark.usefixtures("replicas")
+def test_expiry_failover_and_operators_actions_keep_a_trace(cluster: Cluster) -> None:
+    trace = "5e" * 16
+    context = CONTEXT | {"traceparent": CONTEXT["traceparent"].replace(TRACE, trace)}
+    queue, parked = cluster.queue("QM3"), cluster.queue("QM3")
+    dlq = queue.dlq.name
+
+    def act(*command: str, stdin: bytes = b"") -> str:
+        return cluster.cli("QM3", "dlq", *command, stdin=stdin)
+
+    cluster.mqsc("QM3", f"ALTER REDELIVERY('{queue.name}') EXPACT(DLQ)")
+    with queue.connect() as connection:
+        connection.put(queue.name, Message("x", expiry=0.1, properties=context))
+    wait_until(lambda: act("browse", f"--trace={trace}"))
+    for node in ["node1", "node3"]:
+        cluster.cli("QM3", "replica", "switch", "QM3", f"--to={node}")
+    act("purge", dlq, f"--trace={trace}", "--yes")
+    act("undo", f"--trace={trace}", "--yes")
+    exported = act("export", dlq, f"--trace={trace}")
+    act("purge", dlq, f"--trace={trace}", "--undo-for=0", "--yes")
+    act("import", "-", stdin=exported.encode())
+    act("move", dlq, parked.name, f"--trace={trace}", "--expiry=never", "--yes")
+    cluster.mqsc("QM3", f"MOVE QLOCAL({parked.name}) TOQLOCAL({queue.name})")
+    assert [context_of(it["properties"]) for it in queue.messages()] == [context]
+
+
 @pytest.fixture
 def amqp(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[[str], Any]]:
     """Connects to a virtual host of the first node."""
