@@ -80,6 +80,11 @@ fn dashboards_and_alerts_use_metrics_that_a_node_exports() {
             for label in legend.split(' ').map(|word| word.trim_matches(['{', '}'])) {
                 assert!(sample.contains(&format!("{label}=")), "{label}: {sample}");
             }
+            // Otherwise a failover starts a second line with the same name.
+            assert!(
+                legend.contains("node") || query.contains(" by ("),
+                "{query}"
+            );
         }
         queries.push_str(&dashboard);
     }
