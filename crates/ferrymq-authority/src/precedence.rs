@@ -1,6 +1,6 @@
 //! Which connections a CHLAUTH mapping record matches, and which of two matching records decides.
 
-use core::cmp::Reverse;
+use core::cmp::{Ordering, Reverse};
 
 use ferrymq_objects::{ChannelRule, ChannelRuleType, CheckClient, UserSource};
 use ferrymq_types::Glob;
@@ -81,6 +81,22 @@ pub(crate) fn strictness(rule: &ChannelRule) -> impl Ord + '_ {
 pub fn takes_precedence(one: &ChannelRule, other: &ChannelRule) -> bool {
     let rank = |rule| Matcher::new(rule).map(|matcher| matcher.rank());
     rank(one) > rank(other)
+}
+
+/// Orders the profiles of CHLAUTH records by precedence.
+#[must_use]
+pub fn compare_channel_profiles(one: &str, other: &str) -> Ordering {
+    profile_rank(one).cmp(&profile_rank(other))
+}
+
+/// Orders any CHLAUTH records by precedence. Lists, which can overrule every mapping record, are the greatest.
+#[must_use]
+pub fn compare_rules(one: &ChannelRule, other: &ChannelRule) -> Ordering {
+    let key = |rule: &ChannelRule| {
+        let rank = Matcher::new(rule).map(|matcher| matcher.rank());
+        (!rule.rule_type.is_map(), profile_rank(&rule.profile), rank)
+    };
+    key(one).cmp(&key(other))
 }
 
 /// A mapping record with its patterns parsed.

@@ -172,6 +172,12 @@ pub(crate) fn specificity(one: &str, other: &str) -> Ordering {
     ranks(one).chain([END]).cmp(ranks(other).chain([END]))
 }
 
+/// Orders profiles by precedence: where both cover a name, the greater one decides.
+#[must_use]
+pub fn compare_profiles(one: &AuthorityProfile, other: &AuthorityProfile) -> Ordering {
+    specificity(one.as_str(), other.as_str()).then_with(|| one.cmp(other))
+}
+
 /// The order in earlier releases, in which `ORDERS*` beat `ORDERS`.
 pub(crate) fn former_specificity(one: &str, other: &str) -> Ordering {
     ranks(one).cmp(ranks(other))

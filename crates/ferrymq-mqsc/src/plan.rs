@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_objects::{
-    AttributeValue, Attributes, Authority, AuthorityChange, ChannelRuleType, DeleteKind, KeptKind,
-    ObjectKind, QueueManager, RuleChange,
+    AttributeValue, Attributes, Authority, AuthorityChange, AuthorityObject, ChannelRuleType,
+    DeleteKind, KeptKind, ObjectKind, QueueManager, RuleChange,
 };
 use ferrymq_types::QueueName;
 
@@ -12,6 +12,7 @@ use crate::dumps::skipped_template;
 use crate::export::{
     Attribute, Definition, Subject, definitions, exported_keywords, with_omitted_defaults, words,
 };
+use crate::plan_order::ordered;
 use crate::rehearsal::{Rehearsal, ScriptCommand};
 use crate::statement::Statement;
 
@@ -32,6 +33,8 @@ pub enum Change {
 }
 
 /// The changes that make `from` say what `to` says, in an order in which they can be made. What of `to` is not to be kept goes too.
+///
+/// Security records are set before the objects that they protect, and removed after them.
 #[must_use]
 pub fn plan(
     from: &QueueManager,
@@ -49,16 +52,7 @@ pub fn plan(
     let wanted: BTreeSet<Subject> = after.iter().map(|d| key(&d.subject)).collect();
     let removed = before.iter().rev();
     let removed = removed.filter(|d| !wanted.contains(&key(&d.subject)));
-    // Queues for what failed go last: they are not deleted while a policy names them for a queue that is there. Nothing new has the name of one:
-    // a script that gives it to another kind of queue is refused.
-    let goes_last = |d: &&Definition| {
-        let usage = d.attributes.get("USAGE").and_then(AttributeValue::as_str);
-        matches!(usage, Some("DLQ" | "EXPIRY"))
-    };
-    let (last, first): (Vec<&Definition>, Vec<&Definition>) = removed.partition(goes_last);
-    let remove = |d: &Definition| Change::Remove(d.clone());
-    let last: Vec<Change> = last.into_iter().map(remove).collect();
-    let mut changes: Vec<Change> = first.into_iter().map(remove).collect();
+    let mut changes: Vec<Change> = removed.map(|d| Change::Remove(d.clone())).collect();
     let before = before.into_iter().map(|d| (key(&d.subject), d));
     let mut before: BTreeMap<Subject, Definition> = before.collect();
     for mut to in after {
@@ -72,8 +66,7 @@ pub fn plan(
             Some(_) => {}
         }
     }
-    changes.extend(last);
-    changes
+    ordered(from, changes)
 }
 
 /// The same for both forms of a queue's name.
@@ -321,7 +314,8 @@ fn object(kind: ObjectKind, name: &str, change: &Change) -> Statement {
             name,
             purge: false,
             ignore_state: false,
-            keep_authorities: false,
+            // The plan has its own changes for the records, and some may have to stay.
+            keep_authorities: AuthorityObject::of_class(kind.class()).is_some(),
         },
     }
 }

@@ -1,7 +1,7 @@
 //! `config apply` changes everything or nothing.
 
 use std::io::Read as _;
-use std::process::Stdio;
+use std::process::{Child, Stdio};
 
 use ferrymq_tests::command_line::{Dev, Home, assert_has, check};
 
@@ -72,21 +72,39 @@ fn regression_one_refused_command_stops_the_whole_file_and_its_dry_run() {
     assert_has(&dev.check(&["queue", "show", "FULL"], 0).0, "CURDEPTH\t2");
 }
 
+const CLOSED_QUEUE: [&str; 3] = [
+    "DEFINE QLOCAL(PAYROLL)",
+    "SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET)",
+    "SET AUTHREC PROFILE(PAYROLL) OBJTYPE(QUEUE) GROUP('g') AUTHADD(NONE)",
+];
+
 #[test]
-fn a_refusal_after_the_check_undoes_the_earlier_changes() {
+fn regression_a_queue_that_pruning_leaves_keeps_the_record_that_closes_it() {
     let home = Home::new();
     let dev = Dev::start(&home);
-    dev.define(&[
-        "DEFINE QLOCAL(OLD) MAXDEPTH(7)",
-        "SET AUTHREC PROFILE(NEW) OBJTYPE(QUEUE) GROUP('g') AUTHADD(INQ)",
-    ]);
-    // A plan that no pipe holds, so that the command waits between its check and its first change.
+    dev.define(&CLOSED_QUEUE[1..2]);
+    let open = export(&dev);
+    dev.define(&CLOSED_QUEUE);
+    let closed = export(&dev);
+    dev.define(&["SET AUTHREC PROFILE(PAYROLL) OBJTYPE(QUEUE) GROUP('revoked') AUTHADD(GET)"]);
+    dev.check(&["put", "PAYROLL", "x"], 0);
+    let file = home.file("file", &open);
+    let prune = ["config", "apply", &file, "--prune", "--yes"];
+    assert_has(&dev.check(&prune, 3).1, "it protects a queue");
+    assert_eq!(export(&dev), closed);
+    dev.check(&["get", "PAYROLL"], 0);
+    dev.check(&prune, 0);
+    assert_eq!(export(&dev), open);
+}
+
+/// Starts `config apply`, and returns when it waits between its check and its first change.
+fn checked_apply(home: &Home, dev: &Dev<'_>, changes: &str) -> Child {
+    // A plan that no pipe holds.
     let names = Vec::from_iter((0..256).map(|n| format!("N{n:047}"))).join(", +\n");
     let lists = |names: &str| {
         Vec::from_iter((0..12).map(|n| format!("DEFINE NAMELIST(L{n}) NAMES({names})\n"))).concat()
     };
     dev.check(&["mqsc", "-f", &home.file("lists", lists("A"))], 0);
-    let changes = "ALTER QMGR DESCR('new')\nDELETE QLOCAL(OLD)\nDEFINE QLOCAL(NEW)\nDEFINE QLOCAL(RACE)\nDEFINE PROCESS(SAME.BATCH)";
     let file = home.file("file", lists(&names) + changes);
     let mut apply = home.command(&["config", "apply", &file, "--yes", "--url", &dev.url]);
     let mut apply = apply
@@ -95,6 +113,19 @@ fn a_refusal_after_the_check_undoes_the_earlier_changes() {
         .spawn()
         .unwrap();
     apply.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+    apply
+}
+
+#[test]
+fn a_refusal_after_the_check_undoes_the_earlier_changes() {
+    let home = Home::new();
+    let dev = Dev::start(&home);
+    dev.define(&[
+        "DEFINE QLOCAL(OLD) MAXDEPTH(7)",
+        "SET AUTHREC PROFILE(NEW) OBJTYPE(QUEUE) GROUP('g') AUTHADD(INQ)",
+    ]);
+    let changes = "ALTER QMGR DESCR('new')\nDELETE QLOCAL(OLD)\nDEFINE QLOCAL(NEW)\nDEFINE QLOCAL(RACE)\nDEFINE PROCESS(SAME.BATCH)";
+    let apply = checked_apply(&home, &dev, changes);
     dev.define(&["DEFINE QLOCAL(RACE)"]);
     let before = export(&dev);
 
@@ -102,4 +133,26 @@ fn a_refusal_after_the_check_undoes_the_earlier_changes() {
     assert_has(&error, "QLOCAL('RACE') was not changed");
     assert_has(&error, "undid 4 changes");
     assert_eq!(export(&dev), before);
+}
+
+#[test]
+fn a_message_after_the_check_stops_a_plan_that_would_open_its_queue() {
+    let home = Home::new();
+    let dev = Dev::start(&home);
+    dev.define(&CLOSED_QUEUE);
+    let apply = checked_apply(&home, &dev, "DELETE QLOCAL(PAYROLL)");
+    dev.check(&["put", "PAYROLL", "x"], 0);
+    let before = export(&dev);
+    check(&apply.wait_with_output().unwrap(), 3);
+    assert_eq!(export(&dev), before);
+}
+
+#[test]
+fn regression_a_connection_lost_at_the_first_change_is_reported_as_a_partial_run() {
+    let home = Home::new();
+    let dev = Dev::start(&home);
+    let apply = checked_apply(&home, &dev, "");
+    drop(dev);
+    let (_, error) = check(&apply.wait_with_output().unwrap(), 6);
+    assert_has(&error, "may be partly applied; `config diff` shows");
 }

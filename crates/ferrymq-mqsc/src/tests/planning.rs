@@ -1,5 +1,8 @@
 //! What a script would do: compared with a queue manager, judged line by line, and looked through for what does nothing.
 
+use ferrymq_authority::{Applicant, Identity, User, admit, check_user, rights};
+use ferrymq_objects::{AuthorityObject, QueueManager};
+
 use super::Bench;
 use crate::{
     Change, FindingKind, Rehearsal, Verdict, export, fill_inserts, findings, parse, propose,
@@ -60,6 +63,8 @@ START CHANNEL(X)
         [
             "~ QMGR",
             "    MAXUMSGS(10000) -> MAXUMSGS(7)",
+            "~ AUTHREC PROFILE('A') OBJTYPE(QUEUE) GROUP('g')",
+            "    AUTHLIST(GET,PUT) -> AUTHLIST(GET,INQ)",
             "~ REDELIVERY('A')",
             "    MAXFAIL(3) -> MAXFAIL(4)",
             "    REDELAY(1000) -> not given",
@@ -68,8 +73,6 @@ START CHANNEL(X)
             "+ QLOCAL('NEW')",
             "~ AUTHINFO('P')",
             "    FAILDLAY(1) -> FAILDLAY(3)",
-            "~ AUTHREC PROFILE('A') OBJTYPE(QUEUE) GROUP('g')",
-            "    AUTHLIST(GET,PUT) -> AUTHLIST(GET,INQ)",
         ]
     );
     let mut after = before;
@@ -89,18 +92,107 @@ fn with_prune_what_the_script_does_not_name_goes() {
     assert_eq!(
         lines,
         [
-            "- AUTHREC PROFILE('A') OBJTYPE(QUEUE) GROUP('g')",
-            "- CHLAUTH('IN') TYPE(ADDRESSMAP)",
-            "    ADDRESS('192.0.2.1')",
             "- AUTHINFO('P')",
             "- CHANNEL('IN') CHLTYPE(RCVR)",
             "- QLOCAL('OLD')",
             "- REDELIVERY('A')",
+            "- AUTHREC PROFILE('A') OBJTYPE(QUEUE) GROUP('g')",
+            "- CHLAUTH('IN') TYPE(ADDRESSMAP)",
+            "    ADDRESS('192.0.2.1')",
         ]
     );
     let mut after = before;
     make(&mut after, &proposal.changes);
     assert_eq!(propose(&after, &script, true).changes, []);
+}
+
+/// What a group may do with each queue, and which addresses each channel admits.
+fn access(objects: &QueueManager) -> Vec<String> {
+    let user = User {
+        name: "app".to_owned(),
+        groups: ["g".to_owned()].into(),
+        administrator: false,
+    };
+    let mut found = Vec::new();
+    for name in objects.queues.keys() {
+        let all = rights(objects, &user, AuthorityObject::Queue, name.as_str());
+        found.extend(all.iter().map(|it| format!("{name} {it:?}")));
+    }
+    for name in objects.channels.keys() {
+        for host in 1..=4 {
+            let applicant = Applicant {
+                channel: name.as_str(),
+                address: [192, 0, 2, host].into(),
+                certificate: None,
+                issuer: None,
+                identity: Identity::Client("app"),
+            };
+            if admit(objects, &applicant).is_ok()
+                && check_user(objects, name.as_str(), "app", false).is_ok()
+            {
+                found.push(format!("{name} {host}"));
+            }
+        }
+    }
+    found
+}
+
+#[test]
+fn regression_no_part_of_a_plan_gives_access_that_neither_side_gives() {
+    let one = "\
+DEFINE QLOCAL(PAY.A)
+DEFINE QLOCAL(PAY.OLD)
+DEFINE QLOCAL(HR)
+DEFINE CHANNEL(APP) CHLTYPE(SVRCONN)
+DEFINE CHANNEL(OLD) CHLTYPE(SVRCONN)
+SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET)
+SET AUTHREC PROFILE('PAY.*') OBJTYPE(QUEUE) GROUP('g') AUTHADD(NONE)
+SET CHLAUTH('*') TYPE(ADDRESSMAP) ADDRESS('192.0.2.1-3') USERSRC(NOACCESS)
+SET CHLAUTH(OLD) TYPE(BLOCKUSER) USERLIST('app')
+";
+    let other = "\
+DEFINE QLOCAL(PAY.A)
+DEFINE QLOCAL(HR)
+DEFINE QLOCAL(NEW)
+DEFINE CHANNEL(APP) CHLTYPE(SVRCONN)
+DEFINE CHANNEL(NEW) CHLTYPE(SVRCONN)
+SET AUTHREC PROFILE('*') OBJTYPE(QUEUE) GROUP('g') AUTHADD(PUT)
+SET AUTHREC PROFILE(HR) OBJTYPE(QUEUE) GROUP('g') AUTHADD(INQ)
+SET AUTHREC PROFILE(NEW) OBJTYPE(QUEUE) GROUP('g') AUTHADD(NONE)
+SET CHLAUTH('A*') TYPE(ADDRESSMAP) ADDRESS('192.0.2.*') USERSRC(CHANNEL)
+SET CHLAUTH(APP) TYPE(ADDRESSMAP) ADDRESS('192.0.2.2') USERSRC(NOACCESS)
+SET CHLAUTH(NEW) TYPE(BLOCKUSER) USERLIST('app')
+";
+    for [from, to] in [[one, other], [other, one]] {
+        let (mut now, to) = (queue_manager(from), queue_manager(to));
+        let allowed = [access(now.queue_manager()), access(to.queue_manager())].concat();
+        for change in crate::plan(now.queue_manager(), to.queue_manager(), |_| true) {
+            make(&mut now, core::slice::from_ref(&change));
+            let mut extra = access(now.queue_manager());
+            extra.retain(|it| !allowed.contains(it));
+            assert!(extra.is_empty(), "{extra:?} after {:?}", change.lines());
+        }
+        assert_eq!(export(now.queue_manager()), export(to.queue_manager()));
+    }
+}
+
+#[test]
+fn regression_a_queue_of_another_kind_keeps_the_records_of_its_name() {
+    let record = "SET AUTHREC PROFILE(A) OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET,PUT)";
+    let script = read_script(&format!("DELETE QLOCAL(A)\nDEFINE QALIAS(A)\n{record}"));
+    let mut now = queue_manager(NOW);
+    let changes = propose(&now, &script, false).changes;
+    make(&mut now, &changes);
+    assert_eq!(now.queue_manager().authorities.len(), 1);
+}
+
+#[test]
+fn a_record_is_removed_before_the_one_that_contradicts_it_is_set() {
+    let rule = |rest| queue_manager(&format!("SET CHLAUTH(A) TYPE(SSLPEERMAP) {rest}"));
+    let from = rule("SSLPEER('CN=a*') USERSRC(NOACCESS)");
+    let to = rule("SSLPEER('CN=*z') USERSRC(CHANNEL)");
+    let changes = crate::plan(from.queue_manager(), to.queue_manager(), |_| true);
+    assert_eq!(changes.iter().map(Change::sign).collect::<String>(), "-+");
 }
 
 #[test]

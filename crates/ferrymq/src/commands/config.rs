@@ -9,8 +9,8 @@ use std::path::Path;
 
 use ferrymq_conversion::text_file::Syntax;
 use ferrymq_mqsc::{
-    Change, FindingKind, Judgement, Rehearsal, ScriptCommand, Subject, Verdict, export_portable,
-    findings, propose, read_script, risks,
+    Change, FindingKind, Judgement, Rehearsal, ScriptCommand, Verdict, export_portable, findings,
+    propose, read_script, risks,
 };
 use serde::Serialize;
 
@@ -294,11 +294,11 @@ impl ChangeDocument {
 async fn planned(
     invocation: &mut Invocation,
     args: &PlanArgs,
-) -> Result<(Connected, Vec<Change>, u64), Failure> {
+) -> Result<(Connected, Rehearsal, Vec<Change>, u64), Failure> {
     let script = read(&args.file)?;
     let connected = invocation.connect(Retry::Yes).await?;
     let (now, version) = rehearsal(&connected).await?;
-    let mut proposal = propose(&now, &script, args.prune);
+    let proposal = propose(&now, &script, args.prune);
     let output = &invocation.output;
     for left_out in &proposal.left_out {
         let (line, text) = (left_out.line, &left_out.text);
@@ -317,10 +317,8 @@ async fn planned(
         )));
     }
     if proposal.wrong.is_empty() {
-        // A run that is interrupted must not leave a channel without the records that guard it.
-        proposal.changes.sort_by_key(adds_channel);
         discards::warn(invocation, &connected, &now, &proposal.changes).await?;
-        return Ok((connected, proposal.changes, version));
+        return Ok((connected, now, proposal.changes, version));
     }
     let (count, path) = (proposal.wrong.len(), args.file.display());
     let text = format!(
@@ -330,12 +328,8 @@ async fn planned(
     Err(Failure::Usage(text))
 }
 
-fn adds_channel(change: &Change) -> bool {
-    matches!(change, Change::Add(new) if matches!(new.subject, Subject::Object { kind, .. } if kind.is_channel()))
-}
-
 async fn diff(invocation: &mut Invocation, args: &PlanArgs) -> Result<(), Failure> {
-    let (_, changes, version) = planned(invocation, args).await?;
+    let (_, _, changes, version) = planned(invocation, args).await?;
     if invocation.output.is_text() {
         invocation
             .output

@@ -1,9 +1,10 @@
 //! `ferrymq config apply`. The queue manager checks the whole plan first. If it refuses a command all the same, because something has
-//! changed since, the earlier commands are undone.
+//! changed since, the earlier commands are undone. A run that is cut off leaves the beginning of the plan, whose order keeps
+//! the security intact.
 
 use ferrymq_client::ClientError;
 use ferrymq_client::admin_wire::RunMqscResponse;
-use ferrymq_mqsc::{Change, Statement};
+use ferrymq_mqsc::{Change, Rehearsal, Statement, Subject, protecting_records};
 use ferrymq_types::ReasonCode;
 
 use super::{ChangeDocument, PlanDocument, Runner, planned};
@@ -14,13 +15,15 @@ use crate::input;
 use crate::invocation::{Connected, Invocation};
 use crate::output::plural;
 
+const REMEDY: &str = "`config diff` shows the rest, and repeating the command applies it";
+
 pub(super) async fn run(
     invocation: &mut Invocation,
     args: &PlanArgs,
     based_on: Option<u64>,
     dry_run: bool,
 ) -> Result<(), Failure> {
-    let (connected, changes, version) = planned(invocation, args).await?;
+    let (connected, before, changes, version) = planned(invocation, args).await?;
     let based_on = based_on.unwrap_or(version);
     let mut plan = Plan(
         changes
@@ -28,10 +31,12 @@ pub(super) async fn run(
             .map(|change| Step {
                 change,
                 refusal: None,
+                is_required: false,
             })
             .collect(),
     );
     Box::pin(plan.check(invocation, &connected, based_on)).await?;
+    plan.keep_protecting_records(&before);
     if invocation.output.is_text() {
         invocation
             .output
@@ -44,7 +49,8 @@ pub(super) async fn run(
         if removed > 0 && !invocation.options.yes {
             confirm(invocation, removed)?;
         }
-        result = Box::pin(plan.execute(invocation, connected, based_on)).await;
+        result = Box::pin(plan.execute(invocation, connected, &before, based_on)).await;
+        invocation.done = None;
     }
     let changes: Vec<_> = plan.0.iter().map(Step::document).collect();
     for ChangeDocument {
@@ -70,6 +76,8 @@ pub(super) async fn run(
 struct Step {
     change: Change,
     refusal: Option<RunMqscResponse>,
+    /// The queue cannot be left out any more, because the plan removes records that protect it.
+    is_required: bool,
 }
 
 impl Step {
@@ -80,7 +88,17 @@ impl Step {
     /// Whether its refusal stops the plan. `--prune` promises to leave a queue that has messages.
     fn blocks(&self) -> bool {
         let refusal = self.refusal.as_ref();
-        refusal.is_some_and(|it| !self.removes() || it.reason != ReasonCode::Q_NOT_EMPTY.get())
+        refusal.is_some_and(|it| {
+            self.is_required || !self.removes() || it.reason != ReasonCode::Q_NOT_EMPTY.get()
+        })
+    }
+
+    /// The queue that stays because it has messages.
+    fn kept_queue(&self) -> Option<&str> {
+        let Subject::Object { kind, name } = &self.change.definition().subject else {
+            return None;
+        };
+        (kind.is_queue() && self.refusal.is_some() && !self.blocks()).then_some(name.as_str())
     }
 
     fn document(&self) -> ChangeDocument {
@@ -146,27 +164,52 @@ impl Plan {
         Ok(())
     }
 
+    /// The steps, not refused so far, that would open a queue that stays.
+    fn opening_steps(&self, before: &Rehearsal) -> Vec<usize> {
+        let kept = Vec::from_iter(self.0.iter().filter_map(Step::kept_queue));
+        if kept.is_empty() {
+            return Vec::new();
+        }
+        let changes = Vec::from_iter(self.0.iter().map(|step| step.change.clone()));
+        let found = protecting_records(before.queue_manager(), &changes, &kept).into_iter();
+        found
+            .filter(|index| self.0.get(*index).is_some_and(|it| it.refusal.is_none()))
+            .collect()
+    }
+
+    fn keep_protecting_records(&mut self, before: &Rehearsal) {
+        for index in self.opening_steps(before) {
+            if let Some(step) = self.0.get_mut(index) {
+                step.refusal = Some(RunMqscResponse {
+                    reason: ReasonCode::Q_NOT_EMPTY.get(),
+                    lines: vec!["it protects a queue that still has messages".to_owned()],
+                    ..RunMqscResponse::default()
+                });
+            }
+        }
+    }
+
     /// Fails only if a part of the plan may remain applied.
     async fn execute(
         &mut self,
-        invocation: &Invocation,
+        invocation: &mut Invocation,
         connected: Connected,
+        before: &Rehearsal,
         based_on: u64,
     ) -> Result<(), Failure> {
         let (steps, statements) = self.statements();
         let mut runner = Runner::new(connected, based_on, statements.into());
         let (mut inverses, mut is_blocked) = (Vec::new(), false);
+        // For Ctrl-C and a timeout.
+        invocation.done = Some(format!("the file may be partly applied; {REMEDY}"));
         for index in &steps {
             if is_blocked && !runner.has_answers() {
                 break;
             }
             let answer = runner.next_answer(invocation).await;
             let answer = answer.inspect_err(|_| {
-                if !inverses.is_empty() {
-                    invocation
-                        .output
-                        .remark(&unfinished(inverses.len()).sentence());
-                }
+                let failure = unfinished(inverses.len());
+                invocation.output.remark(&failure.sentence());
             })?;
             let step = self.step(Some(index))?;
             if succeeded(&answer) {
@@ -175,7 +218,10 @@ impl Plan {
             }
             let is_in_doubt = answer.reason == ReasonCode::IN_DOUBT.get();
             step.refusal = Some(answer);
-            is_blocked |= step.blocks();
+            if step.kept_queue().is_some() && !self.opening_steps(before).is_empty() {
+                self.step(Some(index))?.is_required = true;
+            }
+            is_blocked |= self.step(Some(index))?.blocks();
             if is_in_doubt {
                 return Err(unfinished(inverses.len()));
             }
@@ -213,7 +259,7 @@ async fn undo(
 ) -> Result<(), Failure> {
     for (earlier, inverse) in inverses.iter().enumerate().rev() {
         for statement in inverse.statements() {
-            runner.continue_with([keeping_authorities(statement)].into());
+            runner.continue_with([statement].into());
             let refusal = runner.next_refusal(invocation).await;
             if let Some(why) = refusal.unwrap_or_else(|failure| Some(failure.sentence())) {
                 let subject = inverse.definition().title();
@@ -232,17 +278,9 @@ async fn undo(
     Ok(())
 }
 
-/// The authority records for an object's name may be older than the object. Not every `DELETE` takes `AUTHREC(NO)`.
-fn keeping_authorities(statement: Statement) -> Statement {
-    if let Statement::Delete { .. } = statement {
-        return ferrymq_mqsc::parse(&format!("{statement} AUTHREC(NO)")).unwrap_or(statement);
-    }
-    statement
-}
-
 fn unfinished(made: usize) -> Failure {
     let done = format!(
-        "{} known to be applied; repeat the command to apply the rest",
+        "{} known to be applied, so the file may be partly applied; {REMEDY}",
         plural(made, "change")
     );
     Failure::Partly { done, cause: None }

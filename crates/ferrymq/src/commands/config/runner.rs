@@ -15,6 +15,33 @@ use crate::invocation::{Connected, Invocation};
 /// A batch is closed once it has this many bytes, well below the size limit of a request.
 const BYTES_TOGETHER_MAX: usize = 1024 * 1024;
 
+/// A batch goes on after a refusal, so it must not hold both a security record and a command that relies on it.
+#[derive(PartialEq)]
+enum Group {
+    Objects,
+    Channels,
+    ExactAuthorities,
+    /// A record with a pattern relies on the more specific ones.
+    Alone(String),
+}
+
+impl Group {
+    fn of(statement: &Statement) -> Self {
+        match statement {
+            Statement::ChangeAuthorities { profile, .. }
+                if !profile.as_str().contains(['*', '?']) =>
+            {
+                Self::ExactAuthorities
+            }
+            Statement::ChangeAuthorities { .. } | Statement::SetChannelRule { .. } => {
+                Self::Alone(statement.to_string())
+            }
+            Statement::Define { kind, .. } if kind.is_channel() => Self::Channels,
+            _ => Self::Objects,
+        }
+    }
+}
+
 pub(super) struct Runner {
     connected: Connected,
     seen: Seen,
@@ -103,9 +130,11 @@ impl Runner {
     }
 
     fn take_batch(&mut self) -> Vec<(Statement, String)> {
+        let first = self.pending.front().map(Group::of);
         let only_adds = |statement: &mut Statement| {
             let key = statement.action().and_then(|action| action.key());
             key.is_some_and(|key| !self.overwritten.contains(&key))
+                && Some(Group::of(statement)) == first
         };
         let (mut batch, mut bytes) = (Vec::new(), 0);
         while batch.len() < COMMANDS_TOGETHER_MAX
