@@ -124,13 +124,24 @@ pub fn propose(before: &Rehearsal, script: &[ScriptCommand], prune: bool) -> Pro
                 proposal.left_out.push(at(command.line, command.summary()));
             }
             Ok(statement) => {
-                let statement = &with_omitted_defaults(statement, &built_in);
-                named.extend(Subject::of(statement).iter().map(key));
+                let mut statement = with_omitted_defaults(statement, &built_in);
+                let count = named.len();
+                named.extend(Subject::of(&statement).iter().map(key));
+                // As `DEFINE` needs no `REPLACE`, so that a file can be applied again. Adding a record twice is still a mistake.
+                if let Statement::SetChannelRule {
+                    rule_type, change, ..
+                } = &mut statement
+                    && rule_type.is_map()
+                    && *change == RuleChange::Add
+                    && named.len() > count
+                {
+                    *change = RuleChange::Replace;
+                }
                 if let Err(answer) = statement.check_against(after.queue_manager()) {
                     proposal
                         .wrong
                         .push(at(command.line, answer.lines.join(" ")));
-                } else if let Err(error) = after.make_true(statement) {
+                } else if let Err(error) = after.make_true(&statement) {
                     let remark = at(command.line, error.message().text);
                     proposal.wrong.push(remark);
                 }

@@ -187,6 +187,15 @@ fn regression_a_queue_of_another_kind_keeps_the_records_of_its_name() {
 }
 
 #[test]
+fn regression_a_file_that_adds_channel_records_can_be_applied_again() {
+    let now = queue_manager(NOW);
+    let again = propose(&now, &read_script(NOW), true);
+    assert_eq!((again.wrong, again.changes), (vec![], vec![]));
+    let twice = propose(&now, &read_script(&NOW.repeat(2)), false);
+    assert_eq!(twice.wrong.len(), 1);
+}
+
+#[test]
 fn a_record_is_removed_before_the_one_that_contradicts_it_is_set() {
     let rule = |rest| queue_manager(&format!("SET CHLAUTH(A) TYPE(SSLPEERMAP) {rest}"));
     let from = rule("SSLPEER('CN=a*') USERSRC(NOACCESS)");
