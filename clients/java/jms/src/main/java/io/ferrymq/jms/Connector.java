@@ -24,6 +24,7 @@ final class Connector {
     /** Runs from the loss of a wire; null while there is one. */
     private Deadline outage;
     private String loggedCode;
+    private volatile boolean hasDurableSubscriber;
 
     Connector(Settings settings, JmsConnectionInfo info) {
         this.settings = settings;
@@ -54,6 +55,11 @@ final class Connector {
         return current;
     }
 
+    /** Only a uniform cluster shares subscriptions. Another queue manager of a group would create a second one, and strand the first. */
+    void noteDurableSubscriber() {
+        hasDurableSubscriber = true;
+    }
+
     void close() {
         Optional.ofNullable(unclaimed.getAndSet(null)).ifPresent(Wire::close);
     }
@@ -81,7 +87,8 @@ final class Connector {
             String cause = lost.failure() == null ? "" : " (" + lost.failure().getMessage() + ")";
             throw Reason.exception(Reason.CONNECTION_BROKEN, "the connection to " + origin.name() + " has ended" + cause + ", and reconnect is '" + mode + "'; connect again", lost.failure());
         }
-        boolean isPinned = settings.isXa() || "queueManager".equals(mode);
+        boolean isInPlainGroup = settings.virtualHost().startsWith("*") && origin.members().isEmpty();
+        boolean isPinned = settings.isXa() || "queueManager".equals(mode) || hasDurableSubscriber && isInPlainGroup;
         Wire wire = attempt(new Dialer(settings, info, isPinned ? origin.name() : settings.virtualHost()), redirect, origin);
         if (isPinned && !wire.origin().id().equals(origin.id())) {
             wire.close();

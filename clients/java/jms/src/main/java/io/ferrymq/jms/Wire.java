@@ -98,6 +98,9 @@ final class Wire extends ProviderWrapper<AmqpProvider> {
             request.onSuccess();
             return;
         }
+        if (resource instanceof JmsConsumerInfo consumer && consumer.isDurable()) {
+            connection.connector().noteDurableSubscriber();
+        }
         String subscription = resource instanceof JmsConsumerInfo consumer ? consumer.getSubscriptionName() : null;
         closedSubscribers.runAfter(subscription, result -> next.create(resource, result), new WrappedAsyncResult(request) {
             @Override

@@ -13,8 +13,10 @@ import jakarta.jms.ConnectionFactory;
 import jakarta.jms.InvalidClientIDException;
 import jakarta.jms.JMSException;
 import jakarta.jms.JMSSecurityException;
+import jakarta.jms.MessageConsumer;
 import jakarta.jms.MessageProducer;
 import jakarta.jms.Session;
+import jakarta.jms.Topic;
 import jakarta.jms.XAJMSContext;
 import java.io.IOException;
 import java.net.InetAddress;
@@ -188,6 +190,21 @@ class Connecting {
             Site.fails("2600", "http://" + place + ": ", () -> port(Site.factory("http://me:wrong@" + place + "?secret", "QM2")));
         } finally {
             web.stop(0);
+        }
+    }
+
+    @Test
+    void regressionADurableSubscriberReturnsToItsQueueManagerOfAGroup() throws Exception {
+        try (Relay relay = new Relay(); Connection connection = Site.factory(Site.table(Site.entry(relay.address(), "")), "*QM1").createConnection()) {
+            Session session = connection.createSession();
+            Topic topic = session.createTopic("pinned");
+            MessageConsumer consumer = session.createSharedDurableConsumer(topic, "pinned");
+            connection.start();
+            relay.leadTo(Site.listener(2, "mq"));
+            relay.cutAndAwaitAttempt();
+            relay.leadTo(Site.listener(1, "mq"));
+            Site.put(topic, "for QM1's subscription");
+            assertEquals("for QM1's subscription", Site.text(consumer.receive(Site.PATIENCE)));
         }
     }
 

@@ -27,6 +27,7 @@ final class Relay implements AutoCloseable {
     private final List<Socket> nodes = new CopyOnWriteArrayList<>();
     private final Set<Socket> muted = ConcurrentHashMap.newKeySet();
     private final Semaphore losses = new Semaphore(0);
+    private final Semaphore arrivals = new Semaphore(0);
     private volatile InetSocketAddress target;
 
     Relay() throws IOException {
@@ -35,6 +36,7 @@ final class Relay implements AutoCloseable {
         Site.inBackground(() -> {
             while (true) {
                 relay(server.accept(), target);
+                arrivals.release();
             }
         });
     }
@@ -95,6 +97,13 @@ final class Relay implements AutoCloseable {
         for (Socket client : clients) {
             client.close();
         }
+    }
+
+    /** Returns when a client has come back, whether or not the node admits it. */
+    void cutAndAwaitAttempt() throws IOException, InterruptedException {
+        arrivals.drainPermits();
+        cut();
+        assertTrue(arrivals.tryAcquire(Site.PATIENCE, TimeUnit.MILLISECONDS));
     }
 
     /** Returns when the connection is restored. */
