@@ -1,8 +1,10 @@
 package io.ferrymq.jms;
 
+import jakarta.jms.JMSException;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.UUID;
 import java.util.concurrent.TimeUnit;
 import org.apache.qpid.jms.message.JmsOutboundMessageDispatch;
 import org.apache.qpid.jms.meta.JmsResource;
@@ -58,7 +60,7 @@ final class Failover extends FailoverProvider {
         private final JmsOutboundMessageDispatch envelope;
         /** The first queue manager that may have stored it; null while none can have. */
         private volatile Origin first;
-        private volatile Deadline window;
+        private volatile long sentAtNanos;
 
         Send(JmsOutboundMessageDispatch envelope, AsyncResult request) {
             super(request, getSendTimeout());
@@ -68,18 +70,55 @@ final class Failover extends FailoverProvider {
         @Override
         public void doTask(Provider provider) throws ProviderException {
             Wire wire = connector.current();
-            String obstacle = first == null ? null : obstacle(wire.origin());
-            if (obstacle != null) {
-                String text = first.name() + " may have stored this message before the connection was lost. It was not sent again, because " + obstacle
-                        + "; check at the receiver before you repeat it, or send in transactions";
-                onFailure(new ProviderException(text, Reason.exception(Reason.IN_DOUBT, text, null)));
+            if (first == null) {
+                if (wire.storesAtOnce(envelope)) {
+                    sentAtNanos = System.nanoTime();
+                    first = wire.origin();
+                }
+                provider.send(envelope, this);
                 return;
             }
-            if (first == null && wire.storesAtOnce(envelope)) {
-                window = new Deadline(REPEAT_WINDOW_MS);
-                first = wire.origin();
+            String obstacle = obstacle(wire.origin());
+            if (obstacle != null) {
+                refuse(obstacle);
+            } else if (first.id().equals(wire.origin().id())) {
+                repeatIfRemembered(wire, provider);
+            } else {
+                provider.send(envelope, this);
             }
-            provider.send(envelope, this);
+        }
+
+        /** A busy queue manager drops ids early. It resolves an unused id of the send's age only if it has dropped none since. */
+        private void repeatIfRemembered(Wire wire, Provider provider) {
+            String unused = UUID.randomUUID().toString().replace("-", "");
+            wire.control().ask("resolve " + first.id() + " " + unused + " " + ageMillis(), null).whenComplete((answer, failure) -> {
+                if (failure instanceof JMSException refusal && !Reason.OF_FAILOVER.contains(refusal.getErrorCode())) {
+                    refuse(refusal.getMessage());
+                } else if ("unknown".equals(answer)) {
+                    refuse("it has dropped some put ids of that time");
+                } else if (wire.failure() == null) {
+                    // If the wire is about to end, so does this attempt, and the next wire is asked again.
+                    repeat(provider);
+                }
+            });
+        }
+
+        private void repeat(Provider provider) {
+            try {
+                provider.send(envelope, this);
+            } catch (ProviderException failure) {
+                onFailure(failure);
+            }
+        }
+
+        private void refuse(String obstacle) {
+            String text = first.name() + " may have stored this message before the connection was lost. It was not sent again, because " + obstacle
+                    + "; check at the receiver before you repeat it, or send in transactions";
+            onFailure(new ProviderException(text, Reason.exception(Reason.IN_DOUBT, text, null)));
+        }
+
+        private long ageMillis() {
+            return TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - sentAtNanos);
         }
 
         private String obstacle(Origin now) {
@@ -89,7 +128,7 @@ final class Failover extends FailoverProvider {
             if (!envelope.getMessage().getFacade().isPersistent() || envelope.getMessage().getFacade().getProviderMessageIdObject() == null) {
                 return "only a persistent message with a message id is recognised as a repeat";
             }
-            return window.hasPassed() ? "a repeat is recognised for only ten minutes" : null;
+            return ageMillis() > REPEAT_WINDOW_MS ? "a repeat is recognised for only ten minutes" : null;
         }
 
         @Override
