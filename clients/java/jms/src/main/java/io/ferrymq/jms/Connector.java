@@ -87,9 +87,14 @@ final class Connector {
             String cause = lost.failure() == null ? "" : " (" + lost.failure().getMessage() + ")";
             throw Reason.exception(Reason.CONNECTION_BROKEN, "the connection to " + origin.name() + " has ended" + cause + ", and reconnect is '" + mode + "'; connect again", lost.failure());
         }
-        boolean isInPlainGroup = settings.virtualHost().startsWith("*") && origin.members().isEmpty();
-        boolean isPinned = settings.isXa() || "queueManager".equals(mode) || hasDurableSubscriber && isInPlainGroup;
+        boolean isPinned = settings.isXa() || "queueManager".equals(mode);
         Wire wire = attempt(new Dialer(settings, info, isPinned ? origin.name() : settings.virtualHost()), redirect, origin);
+        if (!isPinned && hasDurableSubscriber && settings.virtualHost().startsWith("*") && !wire.origin().isOneWith(origin)) {
+            wire.close();
+            isPinned = true;
+            wire = attempt(new Dialer(settings, info, origin.name()), null, origin);
+        }
+        outage = null;
         if (isPinned && !wire.origin().id().equals(origin.id())) {
             wire.close();
             throw Reason.exception(Reason.RECONNECT_QMID_MISMATCH, origin.name() + " is now another queue manager of that name; connect again", null);
@@ -104,9 +109,7 @@ final class Connector {
             loggedCode = "";
         }
         try {
-            Wire wire = dialer.dial(isFirst ? redirect : null, lost.route());
-            outage = null;
-            return wire;
+            return dialer.dial(isFirst ? redirect : null, lost.route());
         } catch (JMSException failure) {
             if (dialer.isLockedOut()) {
                 throw failure;

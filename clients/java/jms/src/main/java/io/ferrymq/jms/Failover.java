@@ -4,8 +4,6 @@ import jakarta.jms.JMSException;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.UUID;
-import java.util.concurrent.TimeUnit;
 import org.apache.qpid.jms.message.JmsOutboundMessageDispatch;
 import org.apache.qpid.jms.meta.JmsResource;
 import org.apache.qpid.jms.provider.AsyncResult;
@@ -18,15 +16,15 @@ import org.apache.qpid.jms.provider.failover.FailoverProvider;
 /** Qpid's failover, which repeats unanswered calls on the next wire, without the repeats that would do harm. */
 final class Failover extends FailoverProvider {
     private static final long RECONNECT_PAUSE_MAX_MS = 1000;
-    /** How long a queue manager recognises a repeated send. */
-    private static final long REPEAT_WINDOW_MS = TimeUnit.MINUTES.toMillis(10);
 
     private final Connector connector;
+    private final Outcomes outcomes;
     private final boolean isXa;
 
-    Failover(Connector connector, boolean isXa) {
+    Failover(Connector connector, Outcomes outcomes, boolean isXa) {
         super(List.of(FerryConnection.TABLE), Map.of(), ProviderFutureFactory.create(new HashMap<>()));
         this.connector = connector;
+        this.outcomes = outcomes;
         this.isXa = isXa;
         setMaxReconnectDelay(RECONNECT_PAUSE_MAX_MS);
         setWarnAfterReconnectAttempts(0);
@@ -61,6 +59,8 @@ final class Failover extends FailoverProvider {
         /** The first queue manager that may have stored it; null while none can have. */
         private volatile Origin first;
         private volatile long sentAtNanos;
+        /** The wire of the latest repeat, which alone decides. */
+        private volatile Wire latest;
 
         Send(JmsOutboundMessageDispatch envelope, AsyncResult request) {
             super(request, getSendTimeout());
@@ -78,34 +78,34 @@ final class Failover extends FailoverProvider {
                 provider.send(envelope, this);
                 return;
             }
+            latest = wire;
             String obstacle = obstacle(wire.origin());
-            if (obstacle != null) {
-                refuse(obstacle);
-            } else if (first.id().equals(wire.origin().id())) {
-                repeatIfRemembered(wire, provider);
+            if (obstacle == null) {
+                // Qpid JMS repeats its calls under the lock of the reconnect.
+                Thread thread = new Thread(() -> repeatIfRemembered(wire, provider), "ferrymq-repeat");
+                thread.setDaemon(true);
+                thread.start();
             } else {
-                provider.send(envelope, this);
+                refuse(obstacle);
             }
         }
 
-        /** A busy queue manager drops ids early. It resolves an unused id of the send's age only if it has dropped none since. */
         private void repeatIfRemembered(Wire wire, Provider provider) {
-            String unused = UUID.randomUUID().toString().replace("-", "");
-            wire.control().ask("resolve " + first.id() + " " + unused + " " + ageMillis(), null).whenComplete((answer, failure) -> {
-                if (failure instanceof JMSException refusal && !Reason.OF_FAILOVER.contains(refusal.getErrorCode())) {
-                    refuse(refusal.getMessage());
-                } else if ("unknown".equals(answer)) {
-                    refuse("it has dropped some put ids of that time");
-                } else if (wire.failure() == null) {
-                    // If the wire is about to end, so does this attempt, and the next wire is asked again.
-                    repeat(provider);
-                }
-            });
-        }
-
-        private void repeat(Provider provider) {
+            String obstacle;
             try {
-                provider.send(envelope, this);
+                obstacle = outcomes.hasAllSince(first, sentAtNanos) ? null : "its id may have been dropped since";
+            } catch (JMSException failure) {
+                obstacle = "that queue manager cannot be asked (" + failure.getMessage() + ")";
+            }
+            if (!wire.equals(latest) || isComplete()) {
+                return;
+            }
+            try {
+                if (obstacle == null) {
+                    provider.send(envelope, this);
+                } else {
+                    refuse(obstacle);
+                }
             } catch (ProviderException failure) {
                 onFailure(failure);
             }
@@ -117,18 +117,14 @@ final class Failover extends FailoverProvider {
             onFailure(new ProviderException(text, Reason.exception(Reason.IN_DOUBT, text, null)));
         }
 
-        private long ageMillis() {
-            return TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - sentAtNanos);
-        }
-
         private String obstacle(Origin now) {
-            if (!now.knowsSendsOf(first)) {
+            if (!now.isOneWith(first)) {
                 return "the new connection leads to another queue manager, " + now.name();
             }
             if (!envelope.getMessage().getFacade().isPersistent() || envelope.getMessage().getFacade().getProviderMessageIdObject() == null) {
                 return "only a persistent message with a message id is recognised as a repeat";
             }
-            return ageMillis() > REPEAT_WINDOW_MS ? "a repeat is recognised for only ten minutes" : null;
+            return null;
         }
 
         @Override

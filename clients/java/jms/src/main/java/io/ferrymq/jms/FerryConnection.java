@@ -26,9 +26,13 @@ class FerryConnection extends JmsConnection {
     }
 
     private FerryConnection(Settings settings, JmsConnectionInfo info, Connector connector) throws JMSException {
-        super(info, new Failover(connector, settings.isXa()));
+        this(settings, info, connector, new Outcomes(settings, info, connector));
+    }
+
+    private FerryConnection(Settings settings, JmsConnectionInfo info, Connector connector, Outcomes outcomes) throws JMSException {
+        super(info, new Failover(connector, outcomes, settings.isXa()));
         this.connector = connector;
-        outcomes = new Outcomes(settings, info, connector);
+        this.outcomes = outcomes;
     }
 
     final void open(ExceptionListener listener) throws JMSException {

@@ -11,8 +11,8 @@ import org.apache.qpid.proton.amqp.Binary;
  * @param members the ids of its uniform cluster's members, if it asks them before it stores a repeated send
  */
 record Origin(Route route, String name, String id, BigInteger unitBase, List<String> members) {
-    /** Whether it recognises the repeat of a send that {@code earlier} has stored. Either of them may have joined or left since. */
-    boolean knowsSendsOf(Origin earlier) {
+    /** Whether it has the sends and subscriptions of {@code earlier}, as that queue manager or its fellow member. Either of them may have joined or left since. */
+    boolean isOneWith(Origin earlier) {
         return id.equals(earlier.id) || members.contains(earlier.id) || !members.isEmpty() && earlier.members.contains(id);
     }
 

@@ -55,8 +55,7 @@ final class Outcomes {
     boolean resolve(Commit commit) throws CommitInDoubtException {
         String answer;
         try {
-            answer = ask(commit.origin(), Set.of(), () -> "resolve " + commit.origin().id() + " " + commit.unitOfWork() + " "
-                    + TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - commit.sentAtNanos()));
+            answer = askOutcome(commit.origin(), commit.unitOfWork(), commit.sentAtNanos());
         } catch (JMSException failure) {
             throw new CommitInDoubtException(this, commit, failure.getMessage(), failure);
         }
@@ -65,6 +64,15 @@ final class Outcomes {
             case "backed-out" -> false;
             default -> throw new CommitInDoubtException(this, commit, "the queue manager no longer has the outcome", null);
         };
+    }
+
+    /** Whether a queue manager still has every outcome and put id since then. Only then does it know that an unused id has not committed. */
+    boolean hasAllSince(Origin origin, long nanos) throws JMSException {
+        return "backed-out".equals(askOutcome(origin, UUID.randomUUID().toString().replace("-", ""), nanos));
+    }
+
+    private String askOutcome(Origin origin, String unitOfWork, long sentAtNanos) throws JMSException {
+        return ask(origin, Set.of(), () -> "resolve " + origin.id() + " " + unitOfWork + " " + TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - sentAtNanos));
     }
 
     /** Commits, rolls back or forgets a prepared branch. */

@@ -143,7 +143,7 @@ final class Chaos {
             }
             return true;
         } catch (JMSException refusal) {
-            if (!String.valueOf(refusal.getMessage()).contains(DISK_FULL)) {
+            if (!String.valueOf(refusal.getMessage()).startsWith(DISK_FULL)) {
                 throw refusal;
             }
             return false;
