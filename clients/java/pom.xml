@@ -23,6 +23,7 @@
       <id>all</id>
       <modules>
         <module>bridge</module>
+        <module>benchmark</module>
         <module>tests</module>
       </modules>
     </profile>

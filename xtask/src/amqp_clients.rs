@@ -20,14 +20,7 @@ const PMD: [&str; 2] = [
 
 /// Returns the value of `FERRYMQ_AMQP_CLIENTS`. If a client cannot be installed, its tests are listed as skipped.
 pub(crate) fn install(workspace: &Workspace, python: &Python) -> PathBuf {
-    let jms = |name, arguments: &[&str]| {
-        install_one(workspace, name, JMS, |folder| {
-            let mut maven = maven(workspace, JMS);
-            maven.args(arguments);
-            maven.arg(format!("-DoutputDirectory={}", folder.display()));
-            maven
-        })
-    };
+    let jms = |name, arguments: &[&str]| install_jms(workspace, name, arguments);
     let proton = install_one(workspace, "proton", PROTON, |folder| {
         let mut pip = python.module(".", &["pip", "install", "--quiet", "-r", PROTON]);
         // Proton is compiled from source, several times faster without optimisation.
@@ -36,7 +29,7 @@ pub(crate) fn install(workspace: &Workspace, python: &Python) -> PathBuf {
     });
     let jakarta = jms("jms", &["dependency:copy-dependencies"]);
     let javax = jms("jms-javax", &["dependency:copy-dependencies", "-Pjavax"]);
-    let artemis = jms("artemis", &["dependency:unpack@artemis"]);
+    let artemis = install_artemis(workspace);
     let classic = jms("classic", &["dependency:copy-dependencies", "-Pclassic"]);
     let spring = jms("spring", &["dependency:copy-dependencies", "-Pspring"]);
     let rhea = install_rhea(workspace);
@@ -48,8 +41,7 @@ pub(crate) fn install(workspace: &Workspace, python: &Python) -> PathBuf {
         ]);
         maven
     });
-    let library = workspace.target.join("amqp-clients/java");
-    let library = java::build(workspace, &library).map(|()| library);
+    let library = install_library(workspace);
     for result in [
         library, wildfly, jakarta, javax, artemis, classic, spring, proton, rhea,
     ] {
@@ -110,6 +102,25 @@ pub(crate) fn maven(workspace: &Workspace, project: &str) -> Command {
         command.env("MAVEN_OPTS", "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC");
     }
     command
+}
+
+pub(crate) fn install_artemis(workspace: &Workspace) -> Result<PathBuf, Outcome> {
+    install_jms(workspace, "artemis", &["dependency:unpack@artemis"])
+}
+
+/// Returns the folder that has the build of each module.
+pub(crate) fn install_library(workspace: &Workspace) -> Result<PathBuf, Outcome> {
+    let folder = workspace.target.join("amqp-clients/java");
+    java::build(workspace, &folder).map(|()| folder)
+}
+
+fn install_jms(workspace: &Workspace, name: &str, arguments: &[&str]) -> Result<PathBuf, Outcome> {
+    install_one(workspace, name, JMS, |folder| {
+        let mut maven = maven(workspace, JMS);
+        maven.args(arguments);
+        maven.arg(format!("-DoutputDirectory={}", folder.display()));
+        maven
+    })
 }
 
 fn install_rhea(workspace: &Workspace) -> Result<PathBuf, Outcome> {

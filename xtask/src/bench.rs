@@ -8,6 +8,7 @@ mod comparison;
 mod conditions;
 mod footprint;
 mod growth;
+mod java;
 mod journal;
 mod limits;
 mod link;
@@ -28,7 +29,7 @@ use serde_json::{Value, json};
 
 use crate::compare;
 use crate::run::{Outcome, Workspace, stdout};
-use Part::{Compared, Example, Growth, Own};
+use Part::{Compared, Example, Own, WithClients};
 use comparison::Comparison;
 use server::{Sample, Server};
 
@@ -55,8 +56,8 @@ enum Part {
     Compared(Comparison),
     /// The example of this name in `ferrymq-engine`, which prints a table.
     Example,
-    /// As `Own`, and needs the Python client.
-    Growth,
+    /// As `Own`, and installs the clients that it needs.
+    WithClients(fn(&Workspace, &Path, &Path, &Plan) -> Result<Value, String>),
 }
 
 /// The parts of the benchmark, by their names in `--only` and `bench.json`.
@@ -68,8 +69,9 @@ const PARTS: &[(&str, Part)] = &[
     ("workloads", Compared(Comparison::Workloads)),
     ("deep", Compared(Comparison::Deep)),
     ("growth", Example),
-    ("growth-nodes", Growth),
+    ("growth-nodes", WithClients(growth::measure)),
     ("order", Own(order::measure)),
+    ("java", WithClients(java::measure)),
     ("tls", Own(tls::measure)),
     ("channel", Compared(Comparison::Channel)),
     ("authority", Own(authority::measure)),
@@ -155,7 +157,7 @@ pub(crate) fn run(
         fs::create_dir_all(&directory).map_err(|e| format!("{}: {e}", directory.display()))?;
         let result = match part {
             Example => example(workspace, name),
-            Growth => growth::measure(workspace, &binary, &directory, plan),
+            WithClients(measure) => measure(workspace, &binary, &directory, plan),
             Own(measure) => measure(&binary, &directory, plan),
             Compared(comparison) => comparison.measure(&release, &binary, target, plan),
         };
