@@ -1,4 +1,4 @@
-"""Just enough AMQP 1.0 for a connection with one link, attached as a JMS client attaches it."""
+"""Just enough AMQP 1.0 for a JMS client's connection with one link, and for an XA branch."""
 
 import asyncio
 import re
@@ -9,7 +9,8 @@ from .session import RefusedError
 
 OPEN, BEGIN, ATTACH, FLOW, TRANSFER, DISPOSITION, DETACH, END, CLOSE = range(0x10, 0x19)
 ACCEPTED, REJECTED, RELEASED, MODIFIED, SOURCE, TARGET = range(0x24, 0x2A)
-HEADER, DATA = 0x70, 0x75
+COORDINATOR, DECLARE, TRANSACTIONAL = 0x30, 0x31, 0x34
+HEADER, DATA, VALUE = 0x70, 0x75, 0x77
 _PROTOCOL = b"AMQP\0\1\0\0"
 _WINDOW = 100_000
 _CONSTANTS = {0x40: None, 0x41: True, 0x42: False, 0x43: 0, 0x44: 0, 0x45: []}
@@ -41,6 +42,9 @@ def _encode(value):
             return _sized(0xB0, value)
         case Described(code, inner):
             return bytes([0, 0x53, code]) + _encode(inner)
+        case dict():
+            items = [item for key, inner in value.items() for item in (Symbol(key), inner)]
+            return _sized(0xD1, struct.pack(">I", len(items)) + b"".join(map(_encode, items)))
         case tuple():
             symbols = b"".join(bytes([len(text)]) + text.encode() for text in value)
             return _sized(0xF0, struct.pack(">IB", len(value), 0xA3) + symbols)
@@ -89,6 +93,8 @@ def terminus(code, address, capabilities, durable=False, browses=False):
 class Link:
     """A consumer, or with a `target` a producer. Without either end it looks up a subscription."""
 
+    listener, _properties = "amqp", None
+
     def __init__(self, name, source=None, target=None, client_id=None):
         self._attach = [name, 0, target is None, None, None, source, target, None, None, 0]
         self._client_id = client_id
@@ -98,7 +104,8 @@ class Link:
         self._reader, self._writer = await asyncio.open_connection(*address, ssl=tls)
         self._writer.write(_PROTOCOL)
         sole = ("sole-connection-for-container",) if self._client_id else None
-        self._send(OPEN, [self._client_id or "anonymous", member, *[None] * 6, sole])
+        container = self._client_id or "anonymous"
+        self._send(OPEN, [container, member, *[None] * 6, sole, self._properties])
         assert await self._reader.readexactly(len(_PROTOCOL)) == _PROTOCOL
         await self._next(OPEN)
         self._send(BEGIN, [None, 0, _WINDOW, _WINDOW])
@@ -159,3 +166,40 @@ class Link:
                 raise _refusal(error)
             if code in codes:
                 return code, fields, frame[1:]
+
+
+class Control(Link):
+    """The Java library's control link, with further links for the work of a branch."""
+
+    listener, _properties = "mq", {"ferrymq.channel": "APP.SVRCONN", "ferrymq.xa": "true"}
+
+    def __init__(self):
+        super().__init__("control", target=Described(TARGET, ["$ferrymq/control"]))
+        self._sent = 0
+
+    async def attach(self, address, tls, member):
+        await super().attach(address, tls, member)
+        await self._next(FLOW)
+        return self
+
+    async def ask(self, request, state=None):
+        await self._transfer(0, state, Described(VALUE, request))
+
+    async def prepare_put(self, xid, queue, data):
+        for handle, target in ((1, Described(COORDINATOR, [])), (2, queue)):
+            self._send(ATTACH, [f"link{handle}", handle, False, *[None] * 3, target, None, None, 0])
+            await self._next(FLOW)
+        declared = await self._transfer(1, None, Described(VALUE, Described(DECLARE, [])))
+        state = Described(TRANSACTIONAL, declared.value[:1])
+        await self._transfer(2, state, Described(HEADER, [True]), Described(DATA, data))
+        await self.ask(f"prepare {xid}", state)
+
+    async def _transfer(self, handle, state, *sections):
+        fields = [handle, self._sent, bytes([self._sent]), 0, *[None] * 3, state]
+        self._sent += 1
+        self._send(TRANSFER, fields, *sections)
+        _, fields, _ = await self._next(DISPOSITION)
+        outcome = fields[4].value[1] if fields[4].code == TRANSACTIONAL else fields[4]
+        if outcome.code == REJECTED:
+            raise _refusal(outcome.value[0])
+        return outcome

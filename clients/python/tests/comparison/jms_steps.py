@@ -1,13 +1,16 @@
-"""The generators for what only AMQP clients do: client ids, JMS subscriptions, automatic queues."""
+"""Generators for what only AMQP clients do: client ids, JMS subscriptions, automatic queues, XA."""
 
-from .amqp import ACCEPTED, RELEASED, SOURCE, TARGET, Link, terminus
-from .program import agreed, outcome, same
+from .amqp import ACCEPTED, RELEASED, SOURCE, TARGET, Control, Link, terminus
+from .program import Pair, agreed, outcome, same
+from .session import RefusedError
 
 # The variants of the server's `Call` that these steps cause.
 CALLS = {
     *("AttachSubscription", "FindSubscription", "Unsubscribe", "CreateQueue"),
     *("Prefetch", "Fetch", "Interrupt", "Return", "Leave", "BrowsePage"),
+    *("Prepare", "EndBranch"),
 }
+_XID_UNKNOWN = 9024
 _ALL = 1000
 
 
@@ -79,6 +82,30 @@ async def browse(program, app):
     await detach(program, links)
 
 
+async def prepare(program, app):
+    """A prepared put is hidden on every member, until another connection ends its branch."""
+    queue, data, member = f"XA.{program.lane}", program.new_id(0), program.any_member()
+    xid, verb = f"7:{data.hex()}:", program.random.choice(["commit", "commit", "rollback"])
+    sides = list(zip(program.systems, Pair("QM1", member), strict=True))
+    program.note(f"XA prepares {data} on {member}")
+    for system, name in sides:
+        control = await system.attach(name, Control())
+        await control.prepare_put(xid, terminus(TARGET, queue, ("queue",)), data)
+        await control.detach()
+    program.links["xa"] = {"name": "xa", "source": terminus(SOURCE, queue, ("queue",))}
+    links = await attach(program, **program.links["xa"])
+    await take(program, links, ACCEPTED)
+    await detach(program, links)
+    program.note(f"XA {verb}, twice")
+    for system, name in sides:
+        control = await system.attach(name, Control())
+        await control.ask(f"{verb} {xid}")
+        again = await outcome(control.ask(f"{verb} {xid}"))
+        assert isinstance(again, RefusedError)
+        assert again.reason == _XID_UNKNOWN, again
+        await control.detach()
+
+
 async def take_the_rest(program):
     for fields in program.links.values():
         links = await attach(program, **fields)
@@ -86,4 +113,4 @@ async def take_the_rest(program):
         await detach(program, links, unsubscribe=True)
 
 
-STEPS = {send: 1, browse: 1, receive: 8}
+STEPS = {send: 1, browse: 1, receive: 8, prepare: 2}

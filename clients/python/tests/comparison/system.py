@@ -43,6 +43,7 @@ DEFINE QLOCAL(STRICT.{0})
 DEFINE QLOCAL(KEYED.{0}) ORDERKEY('colour')
 DEFINE QALIAS(ALIAS.{0}) TARGET(KEYED.{0})
 DEFINE QLOCAL(REPLIES.{0})
+DEFINE QLOCAL(XA.{0})
 """
 
 
@@ -72,8 +73,10 @@ class System:
             for node in cluster.nodes
             for user in CHANNELS
         }
-        self._tls = ssl.create_default_context(cafile=files["ca"])
-        self._tls.load_cert_chain(files["cert"], files["key"])
+        self._tls = {key: ssl.create_default_context(cafile=files["ca"]) for key in ("amqp", "mq")}
+        for context in self._tls.values():
+            context.load_cert_chain(files["cert"], files["key"])
+        self._tls["mq"].set_alpn_protocols(["amqp"])
 
     async def close(self):
         await asyncio.gather(*(channel.close() for channel in self._channels.values()))
@@ -85,8 +88,8 @@ class System:
 
     async def attach(self, member, link):
         config = self.members[member].config.read_text()
-        [address] = re.findall(r'^amqp = "(.*):(\d+)"', config, re.MULTILINE)
-        return await awaiting_home(lambda: link.attach(address, self._tls, member))
+        [address] = re.findall(rf'^{link.listener} = "(.*):(\d+)"', config, re.MULTILINE)
+        return await awaiting_home(lambda: link.attach(address, self._tls[link.listener], member))
 
     async def _run(self, *arguments, stdin="", node=None):
         run = (node or self._cluster.nodes[0]).run
