@@ -4,6 +4,7 @@ import jakarta.jms.JMSException;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CopyOnWriteArrayList;
 import org.apache.qpid.jms.message.JmsOutboundMessageDispatch;
 import org.apache.qpid.jms.meta.JmsResource;
 import org.apache.qpid.jms.provider.AsyncResult;
@@ -12,9 +13,12 @@ import org.apache.qpid.jms.provider.ProviderException;
 import org.apache.qpid.jms.provider.ProviderFutureFactory;
 import org.apache.qpid.jms.provider.exceptions.ProviderSendTimedOutException;
 import org.apache.qpid.jms.provider.failover.FailoverProvider;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** Qpid's failover, which repeats unanswered calls on the next wire, without the repeats that would do harm. */
 final class Failover extends FailoverProvider {
+    private static final Logger LOG = LoggerFactory.getLogger(Failover.class);
     private static final long RECONNECT_PAUSE_MAX_MS = 1000;
 
     private final Connector connector;
@@ -53,12 +57,19 @@ final class Failover extends FailoverProvider {
         new FlowChange(resource, false, request).run();
     }
 
+    /** The first time that a send was written to a queue manager, which may have stored it. */
+    private record Attempt(Origin origin, long sentAtNanos) {
+        ProviderException doubt(String obstacle) {
+            String text = origin.name() + " may have stored this message before the connection was lost. It was not sent again, because " + obstacle
+                    + "; check at the receiver before you repeat it, or send in transactions";
+            return new ProviderException(text, Reason.exception(Reason.IN_DOUBT, text, null));
+        }
+    }
+
     /** A send that is repeated only where it cannot be stored twice. */
     private final class Send extends FailoverRequest {
         private final JmsOutboundMessageDispatch envelope;
-        /** The first queue manager that may have stored it; null while none can have. */
-        private volatile Origin first;
-        private volatile long sentAtNanos;
+        private final List<Attempt> attempts = new CopyOnWriteArrayList<>();
         /** The wire of the latest repeat, which alone decides. */
         private volatile Wire latest;
 
@@ -70,61 +81,74 @@ final class Failover extends FailoverProvider {
         @Override
         public void doTask(Provider provider) throws ProviderException {
             Wire wire = connector.current();
-            if (first == null) {
-                if (wire.storesAtOnce(envelope)) {
-                    sentAtNanos = System.nanoTime();
-                    first = wire.origin();
-                }
-                provider.send(envelope, this);
+            if (attempts.isEmpty()) {
+                write(wire, provider);
                 return;
             }
             latest = wire;
-            String obstacle = obstacle(wire.origin());
-            if (obstacle == null) {
+            ProviderException refusal = refusalAt(wire.origin());
+            if (refusal == null) {
                 // Qpid JMS repeats its calls under the lock of the reconnect.
-                Thread thread = new Thread(() -> repeatIfRemembered(wire, provider), "ferrymq-repeat");
+                Thread thread = new Thread(() -> repeat(wire, provider, askForIds(wire)), "ferrymq-repeat");
                 thread.setDaemon(true);
                 thread.start();
             } else {
-                refuse(obstacle);
+                onFailure(refusal);
             }
         }
 
-        private void repeatIfRemembered(Wire wire, Provider provider) {
-            String obstacle;
-            try {
-                obstacle = outcomes.hasAllSince(first, sentAtNanos) ? null : "its id may have been dropped since";
-            } catch (JMSException failure) {
-                obstacle = "that queue manager cannot be asked (" + failure.getMessage() + ")";
+        private void write(Wire wire, Provider provider) throws ProviderException {
+            if (wire.storesAtOnce(envelope) && attempts.stream().noneMatch(attempt -> attempt.origin().id().equals(wire.origin().id()))) {
+                attempts.add(new Attempt(wire.origin(), System.nanoTime()));
             }
-            if (!wire.equals(latest) || isComplete()) {
+            provider.send(envelope, this);
+        }
+
+        /** Null if that queue manager can recognise a repeat. */
+        private ProviderException refusalAt(Origin now) {
+            for (Attempt attempt : attempts) {
+                if (!now.isOneWith(attempt.origin())) {
+                    return attempt.doubt("the new connection leads to another queue manager, " + now.name());
+                }
+            }
+            if (!envelope.getMessage().getFacade().isPersistent() || envelope.getMessage().getFacade().getProviderMessageIdObject() == null) {
+                return attempts.get(0).doubt("only a persistent message with a message id is recognised as a repeat");
+            }
+            return null;
+        }
+
+        /** Returns the refusal of the repeat, or null if each queue manager that may have stored the message would still have its id. */
+        private ProviderException askForIds(Wire wire) {
+            for (Attempt attempt : attempts) {
+                try {
+                    if (!outcomes.hasAllSince(attempt.origin(), attempt.sentAtNanos(), () -> waitsFor(wire))) {
+                        return attempt.doubt("its id may have been dropped since");
+                    }
+                } catch (JMSException failure) {
+                    return attempt.doubt("that queue manager cannot be asked (" + failure.getMessage() + ")");
+                }
+            }
+            return null;
+        }
+
+        private boolean waitsFor(Wire wire) {
+            return wire.equals(latest) && !isComplete();
+        }
+
+        private void repeat(Wire wire, Provider provider, ProviderException refusal) {
+            if (!waitsFor(wire)) {
+                return;
+            }
+            if (refusal != null) {
+                onFailure(refusal);
                 return;
             }
             try {
-                if (obstacle == null) {
-                    provider.send(envelope, this);
-                } else {
-                    refuse(obstacle);
-                }
-            } catch (ProviderException failure) {
-                onFailure(failure);
+                write(wire, provider);
+            } catch (ProviderException ended) {
+                // Qpid JMS would take this for a failure of the next wire, which repeats the send anyway.
+                LOG.debug("the connection ended before a send was repeated", ended);
             }
-        }
-
-        private void refuse(String obstacle) {
-            String text = first.name() + " may have stored this message before the connection was lost. It was not sent again, because " + obstacle
-                    + "; check at the receiver before you repeat it, or send in transactions";
-            onFailure(new ProviderException(text, Reason.exception(Reason.IN_DOUBT, text, null)));
-        }
-
-        private String obstacle(Origin now) {
-            if (!now.isOneWith(first)) {
-                return "the new connection leads to another queue manager, " + now.name();
-            }
-            if (!envelope.getMessage().getFacade().isPersistent() || envelope.getMessage().getFacade().getProviderMessageIdObject() == null) {
-                return "only a persistent message with a message id is recognised as a repeat";
-            }
-            return null;
         }
 
         @Override

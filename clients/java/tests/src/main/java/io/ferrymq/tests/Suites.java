@@ -10,7 +10,7 @@ final class Suites {
     private static final Map<String, String> CASES = Map.of(
             "library", "io.ferrymq.jms.ccdt.Vectors,Stock,Connecting,Commits,Failures,Branches,ServerSessions,Starter,Javax",
             "javax", "Commits,Failures,ServerSessions",
-            "uniform", "Uniform",
+            "uniform", "Uniform,Repeats",
             "transfers", "Transfers",
             "servers", "WildFly,Bridging");
 
