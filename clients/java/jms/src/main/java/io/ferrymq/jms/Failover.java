@@ -4,7 +4,9 @@ import jakarta.jms.JMSException;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.TimeUnit;
 import org.apache.qpid.jms.message.JmsOutboundMessageDispatch;
 import org.apache.qpid.jms.meta.JmsResource;
 import org.apache.qpid.jms.provider.AsyncResult;
@@ -70,6 +72,8 @@ final class Failover extends FailoverProvider {
     private final class Send extends FailoverRequest {
         private final JmsOutboundMessageDispatch envelope;
         private final List<Attempt> attempts = new CopyOnWriteArrayList<>();
+        /** Qpid JMS watches it only during an outage, and once the send is on a wire. */
+        private final Deadline timeout = new Deadline(getSendTimeout());
         /** The wire of the latest repeat, which alone decides. */
         private volatile Wire latest;
 
@@ -89,9 +93,10 @@ final class Failover extends FailoverProvider {
             ProviderException refusal = refusalAt(wire.origin());
             if (refusal == null) {
                 // Qpid JMS repeats its calls under the lock of the reconnect.
-                Thread thread = new Thread(() -> repeat(wire, provider, askForIds(wire)), "ferrymq-repeat");
-                thread.setDaemon(true);
-                thread.start();
+                CompletableFuture.supplyAsync(() -> askForIds(wire), Background.THREADS)
+                        .exceptionally(failure -> attempts.get(0).doubt("the question for its id has failed (" + failure.getMessage() + ")"))
+                        .completeOnTimeout(createTimedOutException(), timeout.leftMillis(), TimeUnit.MILLISECONDS)
+                        .thenAcceptAsync(answer -> repeat(wire, provider, answer), Background.THREADS);
             } else {
                 onFailure(refusal);
             }

@@ -19,6 +19,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
 import org.apache.qpid.jms.JmsNoTxTransactionContext;
+import org.apache.qpid.jms.JmsSendTimedOutException;
 import org.apache.qpid.jms.JmsSession;
 import org.apache.qpid.jms.provider.Provider;
 import org.junit.jupiter.api.AfterEach;
@@ -107,6 +108,15 @@ class Repeats {
             }
             send.get();
             assertEquals(1, reconnects.get());
+        }
+    }
+
+    @Test
+    void regressionSendTimeoutEndsTheQuestion() throws Exception {
+        factory.setSendTimeout(5000);
+        try (Connection connection = factory.createConnection()) {
+            assertInstanceOf(JmsSendTimedOutException.class, failureOf(sendAndLeaveQm1(connection)));
+            Site.await("the end of the question", () -> !isAsking());
         }
     }
 
