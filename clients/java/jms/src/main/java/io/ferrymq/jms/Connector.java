@@ -2,10 +2,15 @@ package io.ferrymq.jms;
 
 import jakarta.jms.InvalidClientIDException;
 import jakarta.jms.JMSException;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReference;
 import org.apache.qpid.jms.meta.JmsConnectionInfo;
+import org.apache.qpid.jms.meta.JmsConsumerId;
+import org.apache.qpid.jms.meta.JmsConsumerInfo;
 import org.apache.qpid.jms.provider.ProviderException;
 import org.apache.qpid.jms.provider.exceptions.ProviderConnectionSecurityException;
 import org.apache.qpid.jms.provider.exceptions.ProviderIOException;
@@ -24,7 +29,8 @@ final class Connector {
     /** Runs from the loss of a wire; null while there is one. */
     private Deadline outage;
     private String loggedCode;
-    private volatile boolean hasDurableSubscriber;
+    /** The latest subscriber of each durable subscription that the connection has opened and not deleted. A closed one may be opened again. */
+    private final Map<String, JmsConsumerId> subscriptions = Collections.synchronizedMap(new HashMap<>());
 
     Connector(Settings settings, JmsConnectionInfo info) {
         this.settings = settings;
@@ -56,8 +62,14 @@ final class Connector {
     }
 
     /** Only a uniform cluster shares subscriptions. Another queue manager of a group would create a second one, and strand the first. */
-    void noteDurableSubscriber() {
-        hasDurableSubscriber = true;
+    void noteDurableSubscriber(JmsConsumerInfo subscriber) {
+        subscriptions.put(subscriber.getSubscriptionName(), subscriber.getId());
+    }
+
+    /** Returns what to run once the subscription is gone. That has no effect if a subscriber has created it again meanwhile. */
+    Runnable beginUnsubscribe(String subscription) {
+        JmsConsumerId latest = subscriptions.get(subscription);
+        return () -> subscriptions.remove(subscription, latest);
     }
 
     void close() {
@@ -89,7 +101,7 @@ final class Connector {
         }
         boolean isPinned = settings.isXa() || "queueManager".equals(mode);
         Wire wire = attempt(new Dialer(settings, info, isPinned ? origin.name() : settings.virtualHost()), redirect, origin);
-        if (!isPinned && hasDurableSubscriber && settings.virtualHost().startsWith("*") && !wire.origin().isOneWith(origin)) {
+        if (!isPinned && !subscriptions.isEmpty() && settings.virtualHost().startsWith("*") && !wire.origin().isOneWith(origin)) {
             wire.close();
             isPinned = true;
             wire = attempt(new Dialer(settings, info, origin.name()), null, origin);

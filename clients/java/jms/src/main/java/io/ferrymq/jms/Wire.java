@@ -27,6 +27,7 @@ import org.apache.qpid.jms.provider.ProviderWrapper;
 import org.apache.qpid.jms.provider.WrappedAsyncResult;
 import org.apache.qpid.jms.provider.amqp.AmqpProvider;
 import org.apache.qpid.jms.provider.exceptions.ProviderIOException;
+import org.apache.qpid.jms.provider.exceptions.ProviderInvalidDestinationException;
 import org.apache.qpid.jms.provider.exceptions.ProviderTransactionRolledBackException;
 import org.apache.qpid.proton.amqp.Binary;
 import org.apache.qpid.proton.engine.Delivery;
@@ -99,7 +100,7 @@ final class Wire extends ProviderWrapper<AmqpProvider> {
             return;
         }
         if (resource instanceof JmsConsumerInfo consumer && consumer.isDurable()) {
-            connection.connector().noteDurableSubscriber();
+            connection.connector().noteDurableSubscriber(consumer);
         }
         String subscription = resource instanceof JmsConsumerInfo consumer ? consumer.getSubscriptionName() : null;
         closedSubscribers.runAfter(subscription, result -> next.create(resource, result), new WrappedAsyncResult(request) {
@@ -132,7 +133,22 @@ final class Wire extends ProviderWrapper<AmqpProvider> {
 
     @Override
     public void unsubscribe(String subscription, AsyncResult request) throws ProviderException {
-        closedSubscribers.runAfter(subscription, result -> next.unsubscribe(subscription, result), request);
+        Runnable noteGone = connection.connector().beginUnsubscribe(subscription);
+        closedSubscribers.runAfter(subscription, result -> next.unsubscribe(subscription, result), new WrappedAsyncResult(request) {
+            @Override
+            public void onSuccess() {
+                noteGone.run();
+                super.onSuccess();
+            }
+
+            @Override
+            public void onFailure(ProviderException result) {
+                if (result instanceof ProviderInvalidDestinationException) {
+                    noteGone.run();
+                }
+                super.onFailure(result);
+            }
+        });
     }
 
     @Override
