@@ -101,7 +101,7 @@ final class Connector {
         }
         boolean isPinned = settings.isXa() || "queueManager".equals(mode);
         Wire wire = attempt(new Dialer(settings, info, isPinned ? origin.name() : settings.virtualHost()), redirect, origin);
-        if (!isPinned && !subscriptions.isEmpty() && settings.virtualHost().startsWith("*") && !wire.origin().isOneWith(origin)) {
+        if (!isPinned && !subscriptions.isEmpty() && settings.virtualHost().startsWith("*") && !wire.origin().isSameQueueManagerOrCluster(origin)) {
             wire.close();
             isPinned = true;
             wire = attempt(new Dialer(settings, info, origin.name()), null, origin);

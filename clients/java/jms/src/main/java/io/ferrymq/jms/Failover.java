@@ -112,7 +112,7 @@ final class Failover extends FailoverProvider {
         /** Null if that queue manager can recognise a repeat. */
         private ProviderException refusalAt(Origin now) {
             for (Attempt attempt : attempts) {
-                if (!now.isOneWith(attempt.origin())) {
+                if (!now.isSameQueueManagerOrCluster(attempt.origin())) {
                     return attempt.doubt("the new connection leads to another queue manager, " + now.name());
                 }
             }

@@ -11,8 +11,8 @@ import org.apache.qpid.proton.amqp.Binary;
  * @param members the ids of its uniform cluster's members, if it asks them before it stores a repeated send
  */
 record Origin(Route route, String name, String id, BigInteger unitBase, List<String> members) {
-    /** Whether it has the sends and subscriptions of {@code earlier}, as that queue manager or its fellow member. Either of them may have joined or left since. */
-    boolean isOneWith(Origin earlier) {
+    /** If so, it knows the sends and subscriptions of {@code earlier}. Either of them may have joined or left the uniform cluster since. */
+    boolean isSameQueueManagerOrCluster(Origin earlier) {
         return id.equals(earlier.id) || members.contains(earlier.id) || !members.isEmpty() && earlier.members.contains(id);
     }
 
