@@ -20,10 +20,12 @@ use ferrymq_proto::storage_v1 as pb;
 use ferrymq_proto::storage_v1::definition_row::Definition;
 use ferrymq_types::{QueueManagerId, QueueManagerName, Timestamp};
 
+use crate::plan::Plan;
+
 /// What `DELETE CHANNEL` without a type says as its kind.
 const ANY_CHANNEL: &str = "CHANNEL";
 
-fn value(field: &'static str, value: impl ToString) -> FormatError {
+pub(crate) fn value(field: &'static str, value: impl ToString) -> FormatError {
     FormatError::Value {
         field,
         value: value.to_string(),
@@ -32,6 +34,10 @@ fn value(field: &'static str, value: impl ToString) -> FormatError {
 
 /// Encodes a command.
 pub(crate) fn encode_command(command: &Command) -> Bytes {
+    Bytes::from(command_to_proto(command).encode_to_vec())
+}
+
+pub(crate) fn command_to_proto(command: &Command) -> pb::DefinitionProposal {
     use pb::definition_proposal::Action as Pb;
 
     let action = match &command.action {
@@ -87,7 +93,7 @@ pub(crate) fn encode_command(command: &Command) -> Bytes {
         Action::Delete { kind, name } => Pb::Delete(delete_to_proto(*kind, name, false)),
         Action::DeleteAlone { kind, name } => Pb::Delete(delete_to_proto(*kind, name, true)),
     };
-    let proposal = pb::DefinitionProposal {
+    pb::DefinitionProposal {
         version: command.version,
         request_id: Bytes::copy_from_slice(&command.request),
         queue_manager: command.queue_manager.to_string(),
@@ -97,8 +103,7 @@ pub(crate) fn encode_command(command: &Command) -> Bytes {
             name: author.name.clone(),
             seen: author.seen,
         }),
-    };
-    Bytes::from(proposal.encode_to_vec())
+    }
 }
 
 /// Encodes that commands up to `version` may come from here on.
@@ -132,6 +137,7 @@ pub(crate) enum Proposed {
     User(pb::ReplaceUser),
     Placement(pb::PlacementProposal),
     Homes(ferrymq_types::ClusterName, Vec<ferrymq_types::HomeChange>),
+    Plan(Plan),
 }
 
 /// Decodes a command.
@@ -144,7 +150,8 @@ pub(crate) fn decode_command(bytes: &Bytes) -> Result<Command, FormatError> {
         Proposed::RaisedVersion(_)
         | Proposed::User(_)
         | Proposed::Placement(_)
-        | Proposed::Homes(..) => Err(FormatError::Missing("command")),
+        | Proposed::Homes(..)
+        | Proposed::Plan(_) => Err(FormatError::Missing("command")),
     }
 }
 
@@ -153,21 +160,31 @@ pub(crate) fn decode_command(bytes: &Bytes) -> Result<Command, FormatError> {
 /// # Errors
 /// [`FormatError`]: it makes no sense, or is of a version that this release does not know.
 pub(crate) fn decode_proposal(bytes: &Bytes) -> Result<Proposed, FormatError> {
+    let proposal = pb::DefinitionProposal::decode(bytes.clone())?;
+    if proposal.action.is_some() || !Command::understands(proposal.version) {
+        return proposal_from_proto(proposal);
+    }
+    if let Some(plan) = Plan::decode(proposal, bytes)? {
+        return Ok(Proposed::Plan(plan));
+    }
+    let placement = pb::PlacementProposal::decode(bytes.clone())?;
+    match placement.change {
+        Some(_) => Ok(Proposed::Placement(placement)),
+        None => ferrymq_proto::homes::decode_proposal(bytes)
+            .map(|(cluster, changes)| Proposed::Homes(cluster, changes)),
+    }
+}
+
+/// Reads a proposal that has an action.
+pub(crate) fn proposal_from_proto(
+    proposal: pb::DefinitionProposal,
+) -> Result<Proposed, FormatError> {
     use pb::definition_proposal::Action as Pb;
 
-    let proposal = pb::DefinitionProposal::decode(bytes.clone())?;
     if !Command::understands(proposal.version) {
         return Err(value("version", proposal.version));
     }
-    let Some(action) = proposal.action else {
-        let placement = pb::PlacementProposal::decode(bytes.clone())?;
-        return match placement.change {
-            Some(_) => Ok(Proposed::Placement(placement)),
-            None => ferrymq_proto::homes::decode_proposal(bytes)
-                .map(|(cluster, changes)| Proposed::Homes(cluster, changes)),
-        };
-    };
-    let action = match action {
+    let action = match proposal.action.ok_or(FormatError::Missing("action"))? {
         Pb::RaiseVersion(version) => return Ok(Proposed::RaisedVersion(version)),
         Pb::ReplaceUser(replace) => return Ok(Proposed::User(replace)),
         Pb::CreateQueueManager(create) => Action::CreateQueueManager {
@@ -242,7 +259,7 @@ fn queue_manager_name(text: &str) -> Result<QueueManagerName, FormatError> {
     })
 }
 
-fn request_id(bytes: &[u8]) -> Result<RequestId, FormatError> {
+pub(crate) fn request_id(bytes: &[u8]) -> Result<RequestId, FormatError> {
     bytes
         .try_into()
         .map_err(|_| value("request_id", format!("of {} bytes", bytes.len())))

@@ -12,7 +12,7 @@ use tonic::transport::Channel;
 
 use crate::consensus::Timing;
 
-/// Longest encoded command, in bytes.
+/// Longest encoded command, in bytes. A [`Plan`](crate::Plan) has its own limit.
 pub const COMMAND_BYTES_MAX: usize = 64 * 1024;
 /// Longest gRPC message between nodes, in bytes: more than [`REPLICATED_ENTRIES_MAX`] commands of the largest size.
 pub const PEER_MESSAGE_BYTES_MAX: usize = 8 * 1024 * 1024;

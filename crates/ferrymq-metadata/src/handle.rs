@@ -280,7 +280,7 @@ impl Metadata {
         let mut tasks = inner.tasks.lock().await;
         let member = Arc::clone(inner);
         tasks.spawn(async move { consensus::run(&*member).await });
-        tasks.spawn(relieve_when_crowded(inner.raft.clone(), crowding));
+        tasks.spawn(crate::crowding::relieve(inner.raft.clone(), crowding));
         tasks.spawn(idle::close_unused_connections(Arc::clone(inner)));
         tasks.spawn(idle::follow_learners(Arc::clone(inner)));
         tasks.spawn(yield_during_shortage(Arc::clone(inner)));
@@ -618,19 +618,6 @@ async fn replace_outdated_snapshot(raft: Raft<TypeConfig, StateMachine>) {
     let started = wait.metrics(|it| it.last_applied.is_some(), "the start");
     if started.await.is_ok_and(|it| it.snapshot < it.purged) {
         drop(raft.trigger().snapshot().await);
-    }
-}
-
-/// Has a snapshot made whenever the log is crowded with entries.
-async fn relieve_when_crowded(
-    raft: Raft<TypeConfig, StateMachine>,
-    mut crowding: watch::Receiver<u64>,
-) {
-    while crowding.changed().await.is_ok() {
-        if let Err(error) = raft.trigger().snapshot().await {
-            tracing::info!(%error, "no snapshot: Raft has stopped");
-            break;
-        }
     }
 }
 

@@ -12,6 +12,7 @@ mod config;
 pub mod conformance;
 #[doc(hidden)]
 pub mod consensus;
+mod crowding;
 mod divergence;
 mod error;
 mod files;
@@ -28,6 +29,7 @@ mod participant;
 mod peer_access;
 mod peers;
 mod placements;
+mod plan;
 mod propose;
 #[doc(hidden)]
 pub mod raft;
@@ -63,6 +65,7 @@ pub use join::{
 pub use log::sim;
 pub use membership::VOTERS_MAX;
 pub use placements::Placements;
+pub use plan::{Plan, PlanOutcome, PlanWriter};
 pub use propose::Committed;
 pub use service::{PeerServer, PeerService};
 pub use state::AppliedDefinitions;

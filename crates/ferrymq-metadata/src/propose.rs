@@ -14,7 +14,7 @@ use ferrymq_proto::raft_v1 as wire;
 use ferrymq_proto::storage_v1 as pb;
 use ferrymq_types::ReasonCode;
 
-use crate::codec;
+use crate::codec::{self, Proposed};
 use crate::config::{COMMAND_BYTES_MAX, PEER_MESSAGE_BYTES_MAX};
 use crate::error::{ProposeError, ReadError};
 use crate::handle::Inner;
@@ -306,19 +306,32 @@ impl Inner {
         read_outcome(command, &outcome)
     }
 
+    /// Refuses a proposal that must stay out of the log. Returns how long it may take.
+    pub(crate) async fn check_proposal(&self, proposal: &Bytes) -> Result<Duration, ProposeError> {
+        let time = self.config.propose_timeout;
+        match codec::decode_proposal(proposal) {
+            Ok(Proposed::Plan(plan)) => {
+                let time = time.saturating_add(plan.extra_time());
+                let checked = tokio::task::spawn_blocking(move || plan.validate()).await;
+                checked.map_err(|e| ProposeError::Stopped(e.to_string()))??;
+                Ok(time)
+            }
+            _ if proposal.len() > COMMAND_BYTES_MAX => Err(ProposeError::TooLarge {
+                bytes: proposal.len(),
+                max: COMMAND_BYTES_MAX,
+            }),
+            Ok(_) => Ok(time),
+            Err(e) => Err(ProposeError::Format(with_cause(&e))),
+        }
+    }
+
     /// As [`Inner::propose`], for a proposal that is safe to repeat.
     pub(crate) async fn propose_encoded(
         &self,
         proposal: Bytes,
     ) -> Result<pb::DefinitionOutcome, ProposeError> {
-        if proposal.len() > COMMAND_BYTES_MAX {
-            return Err(ProposeError::TooLarge {
-                bytes: proposal.len(),
-                max: COMMAND_BYTES_MAX,
-            });
-        }
-        codec::decode_proposal(&proposal).map_err(|e| ProposeError::Format(with_cause(&e)))?;
-        let deadline = Instant::now() + self.config.propose_timeout;
+        let time = self.check_proposal(&proposal).await?;
+        let deadline = Instant::now() + time;
         let mut in_doubt = None;
         let mut asked = None;
         loop {

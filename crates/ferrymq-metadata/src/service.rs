@@ -485,11 +485,8 @@ impl RaftService for PeerService {
     ) -> Result<Response<wire::ProposeResponse>, Status> {
         self.admit(request.metadata(), request.extensions()).await?;
         let proposal = request.into_inner().proposal;
-        if proposal.len() > COMMAND_BYTES_MAX {
-            return Err(Status::invalid_argument("the command is too large"));
-        }
-        codec::decode_proposal(&proposal).map_err(|e| malformed(&e))?;
-        let time = self.inner.config.propose_timeout;
+        let time = self.inner.check_proposal(&proposal).await;
+        let time = time.map_err(|e| Status::invalid_argument(e.to_string()))?;
         let result = proposed(self.inner.propose_here(proposal, time).await)?;
         self.introduced(wire::ProposeResponse {
             result: Some(result),

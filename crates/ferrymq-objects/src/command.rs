@@ -56,6 +56,9 @@ impl Command {
     /// The first version in which names have a home in a uniform cluster.
     pub const VERSION_OF_HOMES: u32 = 13;
 
+    /// The first version with plans: several commands in one entry of the log.
+    pub const VERSION_OF_PLANS: u32 = 13;
+
     /// The first version with `SUBDLQ`.
     pub(crate) const VERSION_OF_TOPIC_DEAD_LETTERS: u32 = 13;
 

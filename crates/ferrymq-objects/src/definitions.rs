@@ -16,7 +16,7 @@ use crate::{
     Action, Applied, AuthorityChange, AuthorityChecks, AuthorityProfile, Channel, ChannelRule,
     Command, CommandError, DeadLetterRule, Entity, KeptObject, LocalQueue, ObjectClass, ObjectKind,
     Process, Queue, QueueManager, QueueManagerAttributes, RETAINED_QUEUE, RedeliveryPolicy,
-    Remembered, RuleChange,
+    Remembered, RequestId, RuleChange,
 };
 
 /// How many answers are remembered for repeated requests.
@@ -24,7 +24,7 @@ pub const REQUESTS_REMEMBERED_MAX: usize = 1024;
 
 /// Every definition of the cluster.
 ///
-/// All fields are public so that a snapshot can hold them; only [`Definitions::apply`] changes them otherwise.
+/// All fields are public so that a snapshot can hold them; only its methods change them otherwise.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Definitions {
     /// The queue managers by name. Whoever needs one takes a clone of the `Arc`: it does not change any more.
@@ -75,6 +75,13 @@ impl Definitions {
         if let Some(found) = self.remembered.iter().rev().find(earlier) {
             return found.outcome.clone();
         }
+        let outcome = self.run(index, command);
+        self.remember(index, command.request, outcome.clone());
+        outcome
+    }
+
+    /// Applies a command that is no repetition.
+    pub(crate) fn run(&mut self, index: u64, command: &Command) -> Result<Applied, CommandError> {
         let outcome = if command.version > self.command_version {
             let version = command.version;
             Err(CommandError::NotYet { version })
@@ -95,15 +102,23 @@ impl Definitions {
         {
             Arc::make_mut(changed).note_change(index, command, applied);
         }
+        outcome
+    }
+
+    pub(crate) fn remember(
+        &mut self,
+        index: u64,
+        request: RequestId,
+        outcome: Result<Applied, CommandError>,
+    ) {
         if self.remembered.len() >= REQUESTS_REMEMBERED_MAX {
             self.remembered.pop_front();
         }
         self.remembered.push_back(Remembered {
-            request: command.request,
+            request,
             index,
-            outcome: outcome.clone(),
+            outcome,
         });
-        outcome
     }
 
     /// From here on commands up to `version` may come: every node understands them. Queue managers get the system objects that a new one has

@@ -25,6 +25,7 @@ mod object;
 mod object_attributes;
 mod outcome;
 mod placeholders;
+mod plan;
 mod process;
 mod queue;
 mod queue_manager;

@@ -11,6 +11,8 @@ mod hashing;
 pub mod homes;
 mod job;
 mod message_row;
+#[doc(hidden)]
+pub mod plans;
 mod properties;
 pub mod slow_disk;
 pub mod status;

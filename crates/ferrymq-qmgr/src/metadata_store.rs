@@ -14,7 +14,7 @@ use crate::store_files::open_journal;
 
 use log::{DefinitionsLog, LogHandle};
 
-/// Size of a segment of the definitions' log, in bytes: a command has at most 64 KiB.
+/// Size of a segment of the definitions' log, in bytes: an entry has at most 64 KiB, or about 3 MiB if it is a plan.
 const SEGMENT_BYTES: u64 = 4 * 1024 * 1024;
 
 /// Segments of the definitions' log.

@@ -364,13 +364,16 @@ impl<L: RecordLog> Writer<L> {
         let usage = self.log.usage();
         let crowded = usage.used > usage.limit / 2 && self.since_moved > usage.limit / 8;
         if crowded {
-            let needed = self
-                .contents
-                .entries
-                .values()
-                .fold(0_u64, |sum, e| sum.saturating_add(entry_bytes(e) as u64));
-            if needed > usage.limit / 8 {
-                self.crowded.send_modify(|n| *n = n.wrapping_add(1));
+            let (mut needed, mut excess) = (0_u64, None);
+            for (index, entry) in self.contents.entries.iter().rev() {
+                let bytes = entry_bytes(entry);
+                // A large entry may leave as much unused at the end of a segment.
+                let copies = if bytes > RECORD_BYTES_MAX { 2 } else { 1 };
+                needed = needed.saturating_add((bytes as u64).saturating_mul(copies));
+                excess = excess.or((needed > usage.limit / 8).then_some(*index));
+            }
+            if let Some(index) = excess {
+                self.crowded.send_replace(index);
             }
             // More than a quarter would not fit beside the old copies for long; the snapshot will help.
             if needed < usage.limit / 4 {
@@ -437,7 +440,7 @@ impl LogThread {
         }
     }
 
-    /// Changes when the log is crowded with entries that only a snapshot makes unnecessary.
+    /// Changes when the log is crowded, to the index up to which entries should be purged.
     pub(crate) fn crowding(&self) -> watch::Receiver<u64> {
         self.crowding.clone()
     }

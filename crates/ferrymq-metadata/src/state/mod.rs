@@ -20,6 +20,8 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::spawn_blocking;
 
 use ferrymq_objects::Definitions;
+use ferrymq_proto::storage::FormatError;
+use ferrymq_proto::storage_v1::DefinitionOutcome;
 use ferrymq_store::{StoreError, crash_point};
 
 use crate::codec::{self, Proposed};
@@ -76,11 +78,41 @@ fn store_error(error: &StoreError) -> io::Error {
     io::Error::other(with_cause(error))
 }
 
-/// Runs what waits for a disk on a thread that may.
+/// Runs what waits for a disk, or takes long, on a thread that may.
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
     spawn_blocking(work).await.map_err(io::Error::other)?
+}
+
+fn needs_newer_release(index: u64, error: FormatError) -> io::Error {
+    let entry = format!("entry {index} needs a newer release; upgrade this node");
+    malformed(&entry, error)
+}
+
+fn apply_proposed(
+    contents: &mut Applicable,
+    index: u64,
+    proposed: Proposed,
+    changes: &mut Changes,
+) -> Result<Option<DefinitionOutcome>, FormatError> {
+    Ok(match proposed {
+        Proposed::Command(command) => {
+            contents.apply(index, &command, changes)?;
+            contents.answer(&command)
+        }
+        Proposed::Plan(plan) => contents.apply_plan(index, &plan, changes)?,
+        Proposed::User(replace) => Some(contents.replace_user(index, replace, changes)),
+        Proposed::Placement(change) => Some(contents.place(index, &change, changes)),
+        Proposed::Homes(cluster, wanted) => {
+            Some(contents.change_homes(index, &cluster, &wanted, changes))
+        }
+        Proposed::RaisedVersion(version) => {
+            contents.raise_version(version, changes);
+            let words = Vec::new();
+            Some(DefinitionOutcome { index, words })
+        }
+    })
 }
 
 impl StateMachine {
@@ -189,40 +221,21 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                 match &entry.payload {
                     EntryPayload::Blank => {}
                     EntryPayload::Normal(proposal) => {
-                        let applied = codec::decode_proposal(&proposal.0)
-                            .and_then(|proposed| match proposed {
-                                Proposed::Command(command) => {
-                                    contents.apply(entry.log_id.index, &command, &mut changes)?;
-                                    Ok(contents.answer(&command))
-                                }
-                                Proposed::User(replace) => {
-                                    let index = entry.log_id.index;
-                                    Ok(Some(contents.replace_user(index, replace, &mut changes)))
-                                }
-                                Proposed::Placement(change) => {
-                                    let index = entry.log_id.index;
-                                    Ok(Some(contents.place(index, &change, &mut changes)))
-                                }
-                                Proposed::Homes(cluster, wanted) => {
-                                    let (index, rows) = (entry.log_id.index, &mut changes);
-                                    Ok(Some(contents.change_homes(index, &cluster, &wanted, rows)))
-                                }
-                                Proposed::RaisedVersion(version) => {
-                                    contents.raise_version(version, &mut changes);
-                                    Ok(Some(ferrymq_proto::storage_v1::DefinitionOutcome {
-                                        index: entry.log_id.index,
-                                        words: Vec::new(),
-                                    }))
-                                }
-                            })
-                            .map_err(|e| {
-                                let entry = format!(
-                                    "entry {} needs a newer release; upgrade this node",
-                                    entry.log_id.index
-                                );
-                                malformed(&entry, e)
-                            })?;
-                        reply = Reply(applied);
+                        let index = entry.log_id.index;
+                        let proposed = codec::decode_proposal(&proposal.0);
+                        let proposed = proposed.map_err(|e| needs_newer_release(index, e))?;
+                        let is_long = matches!(proposed, Proposed::Plan(_));
+                        let work = move || {
+                            let outcome =
+                                apply_proposed(&mut contents, index, proposed, &mut changes);
+                            let outcome = outcome.map_err(|e| needs_newer_release(index, e))?;
+                            Ok((contents, changes, Reply(outcome)))
+                        };
+                        (contents, changes, reply) = if is_long {
+                            blocking(work).await?
+                        } else {
+                            work()?
+                        };
                     }
                     EntryPayload::Membership(members) => {
                         let at = Some(entry.log_id);

@@ -8,6 +8,7 @@
 
 mod homes;
 mod placements;
+mod plans;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -185,29 +186,36 @@ impl Applicable {
                 value: version.to_string(),
             });
         }
-        let remembered = &self.definitions.remembered;
-        // Another is the newest if the request is a repeated one.
-        if let Some(newest) = remembered.back().filter(|r| r.index == index) {
-            changes.put(request_key(index), codec::encode_request(newest));
-            if let Some(oldest) = oldest
-                && remembered.front().is_some_and(|r| r.index != oldest)
-            {
-                changes.delete(request_key(oldest));
+        if self.note_request(index, oldest, changes)
+            && let Ok(applied) = &outcome
+        {
+            self.note(&command.queue_manager, applied, changes);
+            for old in before.iter().flat_map(BTreeMap::values) {
+                self.note_differences(old, changes);
             }
-            if let Ok(applied) = &outcome {
-                self.note(&command.queue_manager, applied, changes);
-                for old in before.iter().flat_map(BTreeMap::values) {
-                    self.note_differences(old, changes);
-                }
-                if command.action.sets_uniform_cluster() {
-                    self.review_homes(index, changes);
-                }
+            if command.action.sets_uniform_cluster() {
+                self.review_homes(index, changes);
             }
         }
         Ok(())
     }
 
-    /// A command for one member of a uniform cluster can change any definition of any member.
+    /// Stores the request at `index`, and drops the one at `oldest` if that is forgotten. False if the request is a repeated one.
+    fn note_request(&self, index: u64, oldest: Option<u64>, changes: &mut Changes) -> bool {
+        let remembered = &self.definitions.remembered;
+        let Some(newest) = remembered.back().filter(|r| r.index == index) else {
+            return false;
+        };
+        changes.put(request_key(index), codec::encode_request(newest));
+        if let Some(oldest) = oldest
+            && remembered.front().is_some_and(|r| r.index != oldest)
+        {
+            changes.delete(request_key(oldest));
+        }
+        true
+    }
+
+    /// A plan, or a command for one member of a uniform cluster, can change any definition of any member.
     fn note_differences(&self, old: &Arc<QueueManager>, changes: &mut Changes) {
         let name = &old.attributes.name;
         let new = self.definitions.queue_managers.get(name);

@@ -6,6 +6,7 @@ mod full_log;
 mod identity;
 mod log;
 mod node;
+mod plan;
 mod state;
 mod wire;
 

@@ -11,16 +11,18 @@ use crate::error::{InitializeError, OpenError, ProposeError};
 use crate::handle::Metadata;
 use crate::status::Role;
 
-struct Node {
-    disk: MemoryDisk,
+pub(super) struct Node {
+    pub(super) disk: MemoryDisk,
+    pub(super) log: MemoryOptions,
     rows: MemoryState,
     directory: tempfile::TempDir,
 }
 
 impl Node {
-    fn new() -> Self {
+    pub(super) fn new() -> Self {
         Self {
             disk: MemoryDisk::new(),
+            log: MemoryOptions::default(),
             rows: MemoryState::default(),
             directory: tempfile::tempdir().unwrap(),
         }
@@ -30,14 +32,14 @@ impl Node {
         self.directory.path()
     }
 
-    async fn open(&self) -> Metadata {
+    pub(super) async fn open(&self) -> Metadata {
         self.try_open(config(self.path())).await.unwrap()
     }
 
     async fn try_open(&self, config: crate::MetadataConfig) -> Result<Metadata, OpenError> {
         Metadata::open(
             config,
-            self.disk.open_log(MemoryOptions::default()),
+            self.disk.open_log(self.log),
             Arc::new(self.rows.clone()),
             Arc::new(NoNetwork),
         )
