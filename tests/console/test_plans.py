@@ -1,5 +1,6 @@
 """`config apply` in a uniform cluster, and from one installation to another."""
 
+import re
 from pathlib import Path
 
 from nodes import Cluster, Queue
@@ -24,6 +25,38 @@ def test_a_dry_run_asks_every_member(cluster: Cluster, tmp_path: Path) -> None:
     status, error = dry_run(cluster, "QM2", file)
     assert status == 3
     assert f"{name} on member QM3 not empty" in error
+
+
+def test_a_dry_run_finds_a_subscription_of_another_member(cluster: Cluster, tmp_path: Path) -> None:
+    subscription, file = "DEFINE SUB(TAKEN) TOPICSTR('news') DESTCLAS(MANAGED)", tmp_path / "file"
+    cluster.mqsc("QM3", subscription)
+    file.write_text(subscription)
+    status, error = dry_run(cluster, "QM2", file)
+    assert status == 3
+    assert "Subscription TAKEN exists on member QM3" in error
+
+
+def test_a_forwarded_plan_changes_all_members_and_reopens_their_queues(
+    cluster: Cluster, tmp_path: Path
+) -> None:
+    cluster.mqsc("QM1", *(f"DEFINE QLOCAL(P.{name})" for name in ("GONE", "KEPT", "FULL")))
+    file = tmp_path / "file"
+    changes = "DELETE QLOCAL(P.GONE)\nALTER QLOCAL(P.KEPT) USAGE(BACKOUT)\nDEFINE QLOCAL(P.NEW)\n"
+    apply = ["config", "apply", str(file), "--yes", f"--url={cluster.url('QM1')}", "--qmgr=QM2"]
+
+    def queues() -> list[list[str]]:
+        shown = (cluster.mqsc(f"QM{n}", "DISPLAY QLOCAL(P.*)") for n in (1, 2, 3))
+        return [re.findall(r"QUEUE\(P\.(\w+)\)", text) for text in shown]
+
+    Queue(cluster, "QM3", "P.FULL@QM3").put("waiting")
+    file.write_text(changes + "ALTER QLOCAL(P.FULL) USAGE(BACKOUT)")
+    assert cluster.attempt(*apply).returncode == 3
+    assert queues() == [["FULL", "GONE", "KEPT"]] * 3
+    file.write_text(changes)
+    cluster.run(*apply)
+    assert queues() == [["FULL", "KEPT", "NEW"]] * 3
+    for qmgr in ("QM1", "QM2", "QM3"):
+        Queue(cluster, qmgr, f"P.KEPT@{qmgr}").put("open again")
 
 
 def test_a_portable_export_fits_another_installation(

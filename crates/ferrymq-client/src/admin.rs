@@ -8,7 +8,6 @@ use ferrymq_proto::admin_v1::{
 };
 
 use crate::connect::call;
-use crate::schema::admin::v1::CheckPlanRequest;
 use crate::{Client, ClientError, Responses};
 
 /// Most commands that [`Admin::run_mqsc_commands`] takes.
@@ -75,38 +74,6 @@ impl Admin<'_> {
         } else {
             Err(ClientError::UnexpectedAnswer)
         }
-    }
-
-    /// Finds the changes of definitions that would be refused if they ran now, in this order, and changes nothing. `seen` is as in
-    /// [`Admin::run_mqsc_having_seen`]. Returns the index and the answer of each; `None` if the node is of a release without this check.
-    ///
-    /// # Errors
-    /// [`ClientError::Refused`], such as 2035 or 2058.
-    pub async fn check_plan(
-        &self,
-        queue_manager: &str,
-        commands: Vec<String>,
-        seen: Option<u64>,
-    ) -> Result<Option<Vec<(usize, RunMqscResponse)>>, ClientError> {
-        let count = commands.len() as u64;
-        if count == 0 {
-            return Ok(Some(Vec::new()));
-        }
-        let parts = commands.into_iter().map(|command| CheckPlanRequest {
-            queue_manager: queue_manager.to_owned(),
-            commands: vec![command],
-            seen,
-        });
-        let parts = tokio_stream::iter(parts.collect::<Vec<_>>());
-        let answer = call!(self.client, plans.check_plan(parts), or_default)?;
-        let refusals = answer
-            .refusals
-            .into_iter()
-            .map(|it| Some((usize::try_from(it.index).ok()?, it.answer?)));
-        let refusals = refusals
-            .collect::<Option<_>>()
-            .ok_or(ClientError::UnexpectedAnswer)?;
-        Ok((answer.checked == count).then_some(refusals))
     }
 
     /// The definitions of `queue_manager` (empty is the only one of the node) as lines of MQSC that make them, and up to which index of the log

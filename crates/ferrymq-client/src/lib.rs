@@ -31,6 +31,7 @@ mod dlq;
 mod error;
 mod messaging;
 mod placement;
+mod plans;
 mod platform;
 mod replication;
 mod session;
@@ -71,6 +72,7 @@ pub use ferrymq_tls::{ClientFiles, KeyPassword, RevocationPolicy, ServerRule};
 pub use ferrymq_transport::{ConnectError, Target};
 pub use ferrymq_types::ReasonCode;
 pub use placement::Placement;
+pub use plans::PlanReport;
 pub use replication::Replication;
 pub use session::{
     Answer, ConsumeMode, Consumer, Delivered, GotMessage, Queue, Reply, ReplyQueue, Requester,

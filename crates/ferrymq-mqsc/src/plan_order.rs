@@ -1,4 +1,5 @@
-//! Orders a plan so that a run that stops early does not leave out the security.
+//! Orders a plan so that each command is valid after the earlier ones. A cluster whose upgrade is not confirmed runs them one by one, so
+//! the order must also keep the security if that run stops early.
 //!
 //! The most specific record decides. So records are set from the most specific to the least, and then removed from the least specific
 //! to the most: at each step, the record that decides for an object is the one that decided before, or the one that decides afterwards.

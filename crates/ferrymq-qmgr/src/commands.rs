@@ -6,7 +6,6 @@ mod clusters;
 mod connections;
 mod dead_letters;
 mod display;
-pub(crate) mod dry_run;
 mod in_use;
 mod leaving;
 mod managed_queues;
@@ -14,6 +13,7 @@ pub(crate) mod members;
 mod moving;
 pub(crate) mod order_keys;
 mod own_address;
+pub(crate) mod plan;
 mod proposal;
 mod reach;
 pub(crate) mod receivers;
@@ -31,8 +31,8 @@ use ferrymq_engine::{ClientRequest, Closing, Failure, Reply, Request, Resolution
 use ferrymq_metadata::{Committed, ProposeError};
 use ferrymq_mqsc::{Answer, Statement, listener_port, without_secrets};
 use ferrymq_objects::{
-    Action, Applied, Author, Command, CommandError, DeleteKind, KeptKind, KeptName, LocalQueue,
-    ObjectKind, OperatorMessage, QueueManager, REPLICAS, RETAINED_QUEUE,
+    Action, Applied, Author, Command, CommandError, Definitions, DeleteKind, KeptKind, KeptName,
+    LocalQueue, ObjectKind, OperatorMessage, QueueManager, REPLICAS, RETAINED_QUEUE,
 };
 use ferrymq_types::{ChannelName, ObjectId, QueueManagerName, QueueName, ReasonCode, mqrccf};
 use tracing::info;
@@ -109,16 +109,16 @@ pub(crate) async fn run(
     } else {
         answer.seen.max(served)
     };
-    note(local, who, &shown, &answer);
+    note(local, who, &shown, answer.is_done());
     answer
 }
 
-fn note(local: &LocalQueueManager, who: &str, shown: &str, answer: &Answer) {
+fn note(local: &LocalQueueManager, who: &str, shown: &str, is_done: bool) {
     // Every node's console samples a held queue every few seconds.
     if who == MONITOR_USER && is_display(shown) {
         return;
     }
-    let result = if answer.is_done() { "done" } else { "refused" };
+    let result = if is_done { "done" } else { "refused" };
     // The command's text is somebody else's: the log escapes it.
     info!(id = "FMQ9050I", qmgr = %local.handle.name(), who, result, "MQSC: {shown}");
 }
@@ -178,6 +178,10 @@ impl Executor<'_> {
         self.local.handle.objects()
     }
 
+    fn definitions(&self) -> Arc<Definitions> {
+        self.server.host().metadata().definitions()
+    }
+
     async fn ask(&self, request: Request) -> Result<Reply, Failure> {
         self.local.handle.connect().ask(request).await
     }
@@ -200,7 +204,7 @@ impl Executor<'_> {
             return *answer;
         }
         let action = statement.action();
-        let definitions = self.server.host().metadata().definitions();
+        let definitions = self.definitions();
         if let Some(refusal) = Box::pin(self.topic_in_use(action.as_ref(), &definitions)).await {
             return refusal;
         }
@@ -385,7 +389,12 @@ impl Executor<'_> {
     }
 
     /// Checks `REPLICAS`, `UNICLUS` and `ORDERKEY` against the state of the cluster.
-    async fn refusal_of_change(&self, action: &Action, is_dry_run: bool) -> Option<Answer> {
+    async fn refusal_of_change(
+        &self,
+        definitions: &Definitions,
+        action: &Action,
+        is_dry_run: bool,
+    ) -> Option<Answer> {
         if let Some(nodes) = action.replicas()
             && let Err(why) =
                 placement::check_nodes(self.server.replication(), self.name(), nodes).await
@@ -403,7 +412,7 @@ impl Executor<'_> {
         if joins && let Some(answer) = Box::pin(self.refusal_to_leave(action)).await {
             return Some(answer);
         }
-        Box::pin(self.refusal_of_order_key(action, is_dry_run)).await
+        Box::pin(self.refusal_of_order_key(definitions, action, is_dry_run)).await
     }
 
     /// A change of the definitions: proposed, applied everywhere, and answered when this queue manager has it.
@@ -411,7 +420,9 @@ impl Executor<'_> {
         let Some(action) = action else {
             return Answer::failed(ReasonCode::UNEXPECTED_ERROR, self.name().as_str());
         };
-        if let Some(answer) = Box::pin(self.refusal_of_change(&action, false)).await {
+        if let Some(answer) =
+            Box::pin(self.refusal_of_change(&self.definitions(), &action, false)).await
+        {
             return answer;
         }
         let joins = action.sets_uniform_cluster();
@@ -435,14 +446,18 @@ impl Executor<'_> {
             Err(answer) => return *answer,
         };
         if joins {
-            // After a failure the background task repeats it, and logs why.
-            if receivers::update(self.server, self.name()).await.is_ok() {
-                self.await_members(self.server.host().applied()).await;
-            }
+            self.update_receiver().await;
         }
         match self.give_retained(&committed.applied).await {
             Ok(()) => made(&committed),
             Err(failure) => Answer::failed(failure.reason, self.name().as_str()),
+        }
+    }
+
+    /// Follows a change of `UNICLUS`. After a failure the background task repeats it, and logs why.
+    async fn update_receiver(&self) {
+        if receivers::update(self.server, self.name()).await.is_ok() {
+            self.await_members(self.server.host().applied()).await;
         }
     }
 
@@ -502,7 +517,7 @@ impl Executor<'_> {
         let queue = match kind {
             DeleteKind::Kind(ObjectKind::LocalQueue) => QueueName::new(name).ok(),
             DeleteKind::Channel => {
-                if let Err(answer) = self.check_unused(&action, name).await {
+                if let Err(answer) = self.check_unused(name, &others).await {
                     return *answer;
                 }
                 None

@@ -282,9 +282,13 @@ impl QueueManagers {
 
     /// Waits until every local queue manager has the command at `index`.
     pub(crate) async fn wait_served(&self, index: u64) -> bool {
+        self.wait_served_for(index, APPLY_TIMEOUT).await
+    }
+
+    pub(crate) async fn wait_served_for(&self, index: u64, time: Duration) -> bool {
         let mut served = self.served.subscribe();
         let wait = served.wait_for(|at| *at >= index);
-        matches!(tokio::time::timeout(APPLY_TIMEOUT, wait).await, Ok(Ok(_)))
+        matches!(tokio::time::timeout(time, wait).await, Ok(Ok(_)))
     }
 
     /// Lets queue managers quiesce, before what serves clients ends.

@@ -81,11 +81,16 @@ impl Invocation {
 
     /// The client for one command of several: where nobody said how long all of them may take, each has its time.
     pub(crate) fn client_for_one(&self, connected: &Connected) -> Client {
+        self.client_for_longer(connected, Duration::ZERO)
+    }
+
+    /// As [`Self::client_for_one`], for a call that may take `extra` time.
+    pub(crate) fn client_for_longer(&self, connected: &Connected, extra: Duration) -> Client {
         let client = connected.client.clone();
         if self.time_limit.left().is_some() || self.options.timeout.is_some() {
             client
         } else {
-            client.with_timeout(Some(TIMEOUT_DEFAULT))
+            client.with_timeout(Some(TIMEOUT_DEFAULT.saturating_add(extra)))
         }
     }
 

@@ -45,6 +45,7 @@ const TABLE: &[(&str, &str)] = &[
     ("Admin/DescribeBackup", "A"),
     ("Admin/ListBackups", "A"),
     ("Plans/CheckPlan", "ARDU"),
+    ("Plans/ApplyPlan", "A"),
     ("Upgrades/GetUpgrade", "ARDU"),
     ("Upgrades/ConfirmUpgrade", "A"),
     ("Xa/ListBranches", "ARDU"),
@@ -147,6 +148,26 @@ const TABLE: &[(&str, &str)] = &[
 
 const OBJECTS: &str = "ALTER QMGR AUTHREC(ENABLED);DEFINE QLOCAL(FAILED);ALTER QLOCAL(Q) BOQNAME(FAILED);\
     DEFINE CHANNEL(IN) CHLTYPE(RCVR);DEFINE QLOCAL(X) USAGE(XMITQ);DEFINE CHANNEL(OUT) CHLTYPE(SVR) XMITQ(X)";
+
+#[derive(Message)]
+struct PlanRequest {
+    #[prost(string, repeated, tag = "2")]
+    commands: Vec<String>,
+    #[prost(uint64, tag = "4")]
+    total: u64,
+}
+
+#[derive(Message)]
+struct PlanResponse {
+    #[prost(message, repeated, tag = "2")]
+    refusals: Vec<PlanRefusal>,
+}
+
+#[derive(Message)]
+struct PlanRefusal {
+    #[prost(message, required, tag = "2")]
+    answer: pb::RunMqscResponse,
+}
 
 fn all_paths() -> BTreeSet<String> {
     let mut paths = BTreeSet::new();
@@ -319,6 +340,14 @@ async fn is_allowed(caller: &Caller, path: &str, row: &str) -> bool {
             .await;
             response.and_then(|response| by_reason(&response.answers[1]))
         }
+        "ApplyPlan" => {
+            let plan = PlanRequest {
+                commands: vec!["ALTER QMGR DESCR('x')".to_owned()],
+                total: 1,
+            };
+            let response = call::<PlanResponse>(caller, path, plan).await;
+            response.and_then(|it| it.refusals.iter().try_for_each(|it| by_reason(&it.answer)))
+        }
         _ => call(caller, path, ()).await,
     };
     if let Err(status) = &result {
@@ -385,6 +414,19 @@ async fn is_partner(caller: &Caller, path: &str) -> bool {
         )
     };
     !answer.contains("reason: NotAuthorized")
+}
+
+#[tokio::test]
+async fn a_plan_that_is_cut_short_changes_nothing() {
+    let nodes = start(Nodes::prepare(1, true).await).await;
+    let caller = Caller::connect(&nodes, 1, Some("admin")).await;
+    // The second attempt would find the queue, had the first defined it.
+    for (total, is_applied) in [(2, false), (1, true)] {
+        let commands = vec!["DEFINE QLOCAL(FIRST)".to_owned()];
+        let path = "/ferrymq.admin.v1.Plans/ApplyPlan";
+        let answer = call::<PlanResponse>(&caller, path, PlanRequest { commands, total }).await;
+        assert_eq!(answer.is_ok_and(|it| it.refusals.is_empty()), is_applied);
+    }
 }
 
 #[tokio::test]

@@ -3,16 +3,57 @@
 use std::io::Read as _;
 use std::process::{Child, Stdio};
 
-use ferrymq_tests::command_line::{Dev, Home, assert_has, check};
+use ferrymq_tests::command_line::{Home, Served, assert_has, check};
 
-fn export(dev: &Dev<'_>) -> String {
+use super::shell::{self, repository};
+
+struct Node<'a> {
+    home: &'a Home,
+    served: Served,
+}
+
+impl<'a> Node<'a> {
+    fn dev(home: &'a Home) -> Self {
+        Self::crashing_at(home, "").unwrap()
+    }
+
+    /// `None` if it crashes while it starts.
+    fn crashing_at(home: &'a Home, point: &str) -> Option<Self> {
+        let mut command = home.command(&["dev", "--port=0", "--amqp=127.0.0.1:0"]);
+        let served = Served::spawn(command.env("FERRYMQ_CRASH_AT", point)).ok()?;
+        Some(Self { home, served })
+    }
+
+    /// A node with the data of the last release, whose upgrade is not confirmed.
+    fn upgraded(home: &'a Home) -> Self {
+        let data = repository("tests/fixtures/release-47023ef/node.tar.gz");
+        shell::run(home, &format!("tar xzf '{}'", data.display()));
+        let config = home.directory.path().join("ferrymq.toml");
+        let served = Served::start(home, config.to_str().unwrap());
+        Self { home, served }
+    }
+
+    #[track_caller]
+    fn check(&self, arguments: &[&str], status: i32) -> (String, String) {
+        let arguments = [arguments, &["--url", &self.served.url]].concat();
+        check(&self.home.run(&arguments), status)
+    }
+
+    #[track_caller]
+    fn define(&self, commands: &[&str]) {
+        let script = self.home.file("script", commands.join("\n"));
+        self.check(&["mqsc", "-f", &script], 0);
+    }
+}
+
+fn export(dev: &Node<'_>) -> String {
     dev.check(&["config", "export"], 0).0
 }
 
 #[test]
 fn regression_one_refused_command_stops_the_whole_file_and_its_dry_run() {
     let home = Home::new();
-    let dev = Dev::start(&home);
+    let dev = Node::dev(&home);
     dev.define(&[
         "DEFINE QLOCAL(FULL)",
         "DEFINE TOPIC(T) TOPICSTR('t')",
@@ -81,7 +122,7 @@ const CLOSED_QUEUE: [&str; 3] = [
 #[test]
 fn regression_a_queue_that_pruning_leaves_keeps_the_record_that_closes_it() {
     let home = Home::new();
-    let dev = Dev::start(&home);
+    let dev = Node::dev(&home);
     dev.define(&CLOSED_QUEUE[1..2]);
     let open = export(&dev);
     dev.define(&CLOSED_QUEUE);
@@ -98,7 +139,8 @@ fn regression_a_queue_that_pruning_leaves_keeps_the_record_that_closes_it() {
 }
 
 /// Starts `config apply`, and returns when it waits between its check and its first change.
-fn checked_apply(home: &Home, dev: &Dev<'_>, changes: &str) -> Child {
+fn checked_apply(dev: &Node<'_>, changes: &str) -> Child {
+    let home = dev.home;
     // A plan that no pipe holds.
     let names = Vec::from_iter((0..256).map(|n| format!("N{n:047}"))).join(", +\n");
     let lists = |names: &str| {
@@ -106,7 +148,7 @@ fn checked_apply(home: &Home, dev: &Dev<'_>, changes: &str) -> Child {
     };
     dev.check(&["mqsc", "-f", &home.file("lists", lists("A"))], 0);
     let file = home.file("file", lists(&names) + changes);
-    let mut apply = home.command(&["config", "apply", &file, "--yes", "--url", &dev.url]);
+    let mut apply = home.command(&["config", "apply", &file, "--yes", "--url", &dev.served.url]);
     let mut apply = apply
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -116,43 +158,172 @@ fn checked_apply(home: &Home, dev: &Dev<'_>, changes: &str) -> Child {
     apply
 }
 
-#[test]
-fn a_refusal_after_the_check_undoes_the_earlier_changes() {
-    let home = Home::new();
-    let dev = Dev::start(&home);
+/// Returns what `config apply` says when another user defines one of its queues after its check.
+fn refuse_after_the_check(dev: &Node<'_>) -> String {
     dev.define(&[
         "DEFINE QLOCAL(OLD) MAXDEPTH(7)",
         "SET AUTHREC PROFILE(NEW) OBJTYPE(QUEUE) GROUP('g') AUTHADD(INQ)",
     ]);
     let changes = "ALTER QMGR DESCR('new')\nDELETE QLOCAL(OLD)\nDEFINE QLOCAL(NEW)\nDEFINE QLOCAL(RACE)\nDEFINE PROCESS(SAME.BATCH)";
-    let apply = checked_apply(&home, &dev, changes);
+    let apply = checked_apply(dev, changes);
     dev.define(&["DEFINE QLOCAL(RACE)"]);
-    let before = export(&dev);
+    let before = export(dev);
 
     let (_, error) = check(&apply.wait_with_output().unwrap(), 3);
     assert_has(&error, "QLOCAL('RACE') was not changed");
+    assert_eq!(export(dev), before);
+    dev.check(&["put", "OLD", "x"], 0);
+    error
+}
+
+#[test]
+fn a_refusal_after_the_check_changes_nothing() {
+    let error = refuse_after_the_check(&Node::dev(&Home::new()));
+    assert!(!error.contains("undid"), "{error}");
+}
+
+#[test]
+fn until_an_upgrade_is_confirmed_changes_are_made_one_by_one_and_undone() {
+    let home = Home::new();
+    let node = Node::upgraded(&home);
+    let error = refuse_after_the_check(&node);
+    assert_has(&error, "one by one");
     assert_has(&error, "undid 4 changes");
-    assert_eq!(export(&dev), before);
+
+    let apply = |text: &str| {
+        node.check(&["config", "apply", &home.file("file", text)], 0)
+            .1
+    };
+    assert_has(&apply("DEFINE QLOCAL(N1)\nDEFINE QLOCAL(N2)"), "one by one");
+    node.check(&["cluster", "upgrade", "--confirm"], 0);
+    assert_eq!(
+        apply("DEFINE QLOCAL(N1)\nDEFINE QLOCAL(N3)\nDEFINE QLOCAL(N4)"),
+        ""
+    );
+    node.check(&["queue", "show", "N2"], 0);
 }
 
 #[test]
 fn a_message_after_the_check_stops_a_plan_that_would_open_its_queue() {
+    let homes = [Home::new(), Home::new()];
+    for dev in [Node::dev(&homes[0]), Node::upgraded(&homes[1])] {
+        dev.define(&CLOSED_QUEUE);
+        let apply = checked_apply(&dev, "DELETE QLOCAL(PAYROLL)");
+        dev.check(&["put", "PAYROLL", "x"], 0);
+        let before = export(&dev);
+        check(&apply.wait_with_output().unwrap(), 3);
+        assert_eq!(export(&dev), before);
+    }
+}
+
+const OLD: &str = "DEFINE QLOCAL(GONE)\nDEFINE QLOCAL(WAY)\nDEFINE QLOCAL(SECRET)\nDEFINE QALIAS(PUBLIC) TARGET(SECRET)";
+
+/// A part of it would give the group `g` the queue `SECRET`, or admit everybody.
+const NEW: &str = "DEFINE QLOCAL(WAY) USAGE(XMITQ)\nDEFINE QLOCAL(SECRET)\nDEFINE QLOCAL(OPEN)\nDEFINE QALIAS(PUBLIC) TARGET(OPEN)
+SET AUTHREC PROFILE(PUBLIC) OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET)
+SET CHLAUTH(IN) TYPE(ADDRESSMAP) ADDRESS('*') USERSRC(CHANNEL)
+SET CHLAUTH(IN) TYPE(ADDRESSMAP) ADDRESS('10.*') USERSRC(NOACCESS)
+DELETE QLOCAL(GONE)";
+
+#[test]
+fn regression_a_crash_at_any_write_leaves_the_whole_file_or_none_of_it() {
     let home = Home::new();
-    let dev = Dev::start(&home);
-    dev.define(&CLOSED_QUEUE);
-    let apply = checked_apply(&home, &dev, "DELETE QLOCAL(PAYROLL)");
-    dev.check(&["put", "PAYROLL", "x"], 0);
-    let before = export(&dev);
-    check(&apply.wait_with_output().unwrap(), 3);
-    assert_eq!(export(&dev), before);
+    let node = Node::dev(&home);
+    let apply = |node: &Node<'_>, text: &str| {
+        node.check(
+            &[
+                "config",
+                "apply",
+                &home.file("file", text),
+                "--prune",
+                "--yes",
+            ],
+            0,
+        );
+    };
+    node.define(&[OLD]);
+    let old = export(&node);
+    node.check(&["config", "apply", &home.file("file", NEW), "--yes"], 0);
+    let new = export(&node);
+    apply(&node, &old);
+    drop(node);
+
+    let (file, mut results) = (home.file("new", &new), Vec::new());
+    for point in ["raft.before_append", "raft.before_apply"] {
+        for hit in 1.. {
+            let Some(node) = Node::crashing_at(&home, &format!("{point}:{hit}")) else {
+                continue;
+            };
+            let url = &node.served.url;
+            let run = home.run(&["config", "apply", &file, "--prune", "--yes", "--url", url]);
+            drop(node);
+            let node = Node::dev(&home);
+            let found = export(&node);
+            assert!(
+                found == new || (found == old && !run.status.success()),
+                "{point}:{hit}\n{found}"
+            );
+            if found == old {
+                // They were closed for the plan.
+                for queue in ["GONE", "WAY"] {
+                    node.check(&["put", queue, "x"], 0);
+                    node.check(&["get", queue], 0);
+                }
+            }
+            apply(&node, &old);
+            if run.status.success() {
+                break;
+            }
+            if !run.stdout.is_empty() {
+                assert_has(&check(&run, 6).1, "all changes were made or none");
+                results.push(found == new);
+            }
+        }
+    }
+    assert!(
+        results.contains(&true) && results.contains(&false),
+        "{results:?}"
+    );
 }
 
 #[test]
-fn regression_a_connection_lost_at_the_first_change_is_reported_as_a_partial_run() {
-    let home = Home::new();
-    let dev = Dev::start(&home);
-    let apply = checked_apply(&home, &dev, "");
-    drop(dev);
-    let (_, error) = check(&apply.wait_with_output().unwrap(), 6);
-    assert_has(&error, "may be partly applied; `config diff` shows");
+fn a_plan_does_to_messages_what_its_commands_do_one_by_one() {
+    let setup = [
+        "DEFINE QLOCAL(WAY)",
+        "DEFINE QLOCAL(KIND)",
+        "DEFINE QLOCAL(FAILED) USAGE(DLQ)",
+        "DEFINE QLOCAL(WORK)",
+        "DEFINE REDELIVERY(WORK) MAXFAIL(1) DLQMODE(SHARED) DLQNAME(FAILED)",
+        "DEFINE SUB(ENDS) TOPICSTR('t') DESTCLAS(MANAGED)",
+    ];
+    let changes = [
+        "ALTER QLOCAL(WAY) USAGE(BACKOUT)",
+        "DELETE QLOCAL(KIND)",
+        "DEFINE QALIAS(KIND) TARGET(WORK)",
+        "DELETE REDELIVERY(WORK)",
+        "DELETE QLOCAL(FAILED)",
+        "DELETE SUB(ENDS)",
+        "DEFINE QLOCAL(COPY)",
+        "DEFINE TOPIC(T) TOPICSTR('t')",
+        "DEFINE SUB(BEGINS) TOPICOBJ(T) DEST(COPY)",
+        "DEFINE QLOCAL(SYSTEM.RETAINED.PUB.QUEUE) MAXDEPTH(77) REPLACE",
+    ];
+    let [single, whole] = [&["mqsc", "-f"][..], &["config", "apply", "--yes"]].map(|command| {
+        let home = Home::new();
+        let node = Node::dev(&home);
+        node.define(&setup);
+        node.check(&["pub", "t", "retained", "--retain"], 0);
+        let file = home.file("file", changes.join("\n"));
+        let (out, error) = node.check(&[command, &[&file]].concat(), 0);
+        assert_has(&(out + &error), "FMQ8304W: Discarded 1 message");
+        node.check(&["pub", "t", "later"], 0);
+        node.check(&["put", "WAY", "reopened"], 0);
+        node.check(&["put", "KIND", "aliased"], 0);
+        let retained = ["queue", "show", "SYSTEM.RETAINED.PUB.QUEUE"];
+        assert_has(&node.check(&retained, 0).0, "MAXDEPTH\t77");
+        let bodies = ["COPY", "COPY", "WAY", "WORK"].map(|queue| node.check(&["get", queue], 0).0);
+        assert_eq!(bodies, ["retained", "later", "reopened", "aliased"]);
+        export(&node)
+    });
+    assert_eq!(single, whole);
 }

@@ -1,6 +1,6 @@
 //! What a change of definitions means for failed messages.
 
-use ferrymq_engine::{DeadLetterReply, DeadLetterRequest};
+use ferrymq_engine::{DeadLetterReply, DeadLetterRequest, Failure};
 use ferrymq_mqsc::{Answer, dead_letter_problem, exclusive_model_problem, exposed_by};
 use ferrymq_objects::{Action, AttributeValue, DeleteKind, ObjectKind, OperatorMessage};
 use ferrymq_types::QueueName;
@@ -43,64 +43,76 @@ impl Executor<'_> {
     }
 
     /// After a successful change: releases a faulted queue on `GET(ENABLED)`, and warns of unusable targets, exclusive `AUTOQ` models and removed dead letters.
-    pub(super) async fn follow_up(&self, action: Option<&Action>, mut answer: Answer) -> Answer {
-        if let Some(action) = action.filter(|_| answer.is_done()) {
-            answer = answer.with_remarks(&Box::pin(self.queue_warnings(action)).await);
-        }
-        let (kind, name, get) = match action.filter(|_| answer.is_done()) {
-            Some(Action::Alter {
-                kind,
-                name,
-                attributes,
-            }) => (*kind, name, attributes.get("GET")),
-            // Scripts repeat `DEFINE ... GET(ENABLED) REPLACE` at every start; that is no decision about a fault.
-            Some(
-                Action::Define { kind, name, .. }
-                | Action::Delete {
-                    kind: DeleteKind::Kind(kind),
-                    name,
-                    ..
-                }
-                | Action::DeleteAlone {
-                    kind: DeleteKind::Kind(kind),
-                    name,
-                    ..
-                },
-            ) => (*kind, name, None),
-            _ => return answer,
+    pub(super) async fn follow_up(&self, action: Option<&Action>, answer: Answer) -> Answer {
+        let Some(action) = action.filter(|_| answer.is_done()) else {
+            return answer;
         };
-        let mut remarks = Vec::new();
-        let mut remark = |id, text| remarks.push(OperatorMessage { id, text });
-        if let Some(problem) = dead_letter_problem(&self.objects(), kind, name) {
-            remark("FMQ8301W", format!("{name}: {problem}."));
-        }
-        if let Some(problem) = exclusive_model_problem(&self.objects(), kind, name) {
-            remark("FMQ8305W", format!("{name}: {problem}."));
-        }
-        let request = match kind {
-            ObjectKind::Redelivery => Some(DeadLetterRequest::TakeOverdue),
-            ObjectKind::LocalQueue if get.and_then(AttributeValue::as_str) == Some("ENABLED") => {
-                QueueName::new(name)
-                    .ok()
-                    .map(DeadLetterRequest::ReleaseFault)
+        let mut remarks = Box::pin(self.queue_warnings(action)).await;
+        if let Some((kind, name)) = changed_object(action) {
+            let mut remark = |id, text| remarks.push(OperatorMessage { id, text });
+            if let Some(problem) = dead_letter_problem(&self.objects(), kind, name) {
+                remark("FMQ8301W", format!("{name}: {problem}."));
             }
-            _ => None,
-        };
-        if let Some(request) = request {
-            match ask(&self.local.handle.connect(), request).await {
-                Ok(DeadLetterReply::Overdue(count @ 1..)) => remark(
-                    "FMQ8302W",
-                    format!(
-                        "{count} dead letters are older than DLQEXPIRY and are being removed. For one day, `ferrymq dlq undo --since TIME` restores them."
-                    ),
-                ),
-                Ok(DeadLetterReply::Released(true)) => {
-                    remark("FMQ8303I", format!("Queue {name} is no longer faulted."))
-                }
-                Ok(_) => {}
+            if let Some(problem) = exclusive_model_problem(&self.objects(), kind, name) {
+                remark("FMQ8305W", format!("{name}: {problem}."));
+            }
+            match self.update_dead_letters(action).await {
+                Ok(remark) => remarks.extend(remark),
                 Err(failure) => return Answer::failed(failure.reason, name),
             }
         }
         answer.with_remarks(&remarks)
+    }
+
+    /// Sends the [`engine_request`] of an applied action, if it has one.
+    pub(super) async fn update_dead_letters(
+        &self,
+        action: &Action,
+    ) -> Result<Option<OperatorMessage>, Failure> {
+        let Some(((_, name), request)) = changed_object(action).zip(engine_request(action)) else {
+            return Ok(None);
+        };
+        let (id, text) = match ask(&self.local.handle.connect(), request).await? {
+            DeadLetterReply::Overdue(count @ 1..) => (
+                "FMQ8302W",
+                format!(
+                    "{count} dead letters are older than DLQEXPIRY and are being removed. For one day, `ferrymq dlq undo --since TIME` restores them."
+                ),
+            ),
+            DeadLetterReply::Released(true) => {
+                ("FMQ8303I", format!("Queue {name} is no longer faulted."))
+            }
+            _ => return Ok(None),
+        };
+        Ok(Some(OperatorMessage { id, text }))
+    }
+}
+
+fn changed_object(action: &Action) -> Option<(ObjectKind, &str)> {
+    match action {
+        Action::Alter { kind, name, .. }
+        | Action::Define { kind, name, .. }
+        | Action::Delete {
+            kind: DeleteKind::Kind(kind),
+            name,
+        }
+        | Action::DeleteAlone {
+            kind: DeleteKind::Kind(kind),
+            name,
+        } => Some((*kind, name)),
+        _ => None,
+    }
+}
+
+/// What the engine must do for dead letters once an action is applied.
+pub(super) fn engine_request(action: &Action) -> Option<DeadLetterRequest> {
+    // Scripts repeat `DEFINE ... GET(ENABLED) REPLACE` at every start; that is no decision about a fault.
+    let enables_get = matches!(action, Action::Alter { attributes, .. } if attributes.get("GET").and_then(AttributeValue::as_str) == Some("ENABLED"));
+    match changed_object(action)? {
+        (ObjectKind::Redelivery, _) => Some(DeadLetterRequest::TakeOverdue),
+        (ObjectKind::LocalQueue, name) if enables_get => QueueName::new(name)
+            .ok()
+            .map(DeadLetterRequest::ReleaseFault),
+        _ => None,
     }
 }

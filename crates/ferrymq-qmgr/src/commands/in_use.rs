@@ -79,36 +79,44 @@ impl<'a> Executor<'a> {
         match needed(&self.objects(), action) {
             None => Ok(None),
             Some(Resting::Channel(name)) => {
-                self.check_resolved(action, name.as_str()).await?;
+                let others = self.others(action, name.as_str());
+                self.check_resolved(name.as_str(), &others).await?;
                 Ok(None)
             }
             Some(Resting::Queue(queue)) => {
                 let others = self.others(action, queue.as_str());
-                others.close(ChangeStep::CloseForChange, None).await?;
-                self.close(&queue, Closing::Change, &others).await?;
+                self.close_empty(&queue, &others).await?;
                 Ok(Some((queue, others)))
             }
         }
     }
 
+    /// Closes a queue on all members, or on none if it is open or has messages on one.
+    pub(super) async fn close_empty(
+        &self,
+        queue: &QueueName,
+        others: &Others<'_>,
+    ) -> Result<(), Box<Answer>> {
+        others.close(ChangeStep::CloseForChange, None).await?;
+        self.close(queue, Closing::Change, others).await.map(drop)
+    }
+
     /// No member has a batch of the channel in doubt.
     pub(super) async fn check_resolved(
         &self,
-        action: &Action,
         channel: &str,
+        others: &Others<'_>,
     ) -> Result<(), Box<Answer>> {
         let here = members::check_resolved(self.local, channel).await;
         here.map_err(|reason| Answer::failed(reason, channel))?;
-        self.others(action, channel)
-            .run(ChangeStep::CheckResolved, None)
-            .await
+        others.run(ChangeStep::CheckResolved, None).await
     }
 
     /// Every member can delete the channel.
     pub(super) async fn check_unused(
         &self,
-        action: &Action,
         channel: &str,
+        others: &Others<'_>,
     ) -> Result<(), Box<Answer>> {
         // That definition makes no channel, so what runs under its name is not affected.
         if self.is_cluster_sender(channel) {
@@ -116,9 +124,7 @@ impl<'a> Executor<'a> {
         }
         let here = members::check_unused(self.local, channel).await;
         here.map_err(|reason| Answer::failed(reason, channel))?;
-        self.others(action, channel)
-            .run(ChangeStep::CheckUnused, None)
-            .await
+        others.run(ChangeStep::CheckUnused, None).await
     }
 
     /// No member discards a message before all have said that the queue is not in use.

@@ -85,6 +85,10 @@ impl Executor<'_> {
         if !action.is_some_and(may_delete) {
             return None;
         }
+        self.filled_managed_queues().await
+    }
+
+    pub(super) async fn filled_managed_queues(&self) -> Option<ManagedQueues> {
         let beginning = "SYSTEM.MANAGED.".to_owned();
         let Ok(Reply::Queues(mut queues)) = self.ask(Request::QueueStatistics { beginning }).await
         else {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use ferrymq_engine::{Closing, Reply, Request};
 use ferrymq_mqsc::Answer;
-use ferrymq_objects::{Action, OperatorMessage};
+use ferrymq_objects::{Action, Definitions, OperatorMessage};
 use ferrymq_proto::admin_v1::uniform_member_client::UniformMemberClient;
 use ferrymq_proto::admin_v1::{AwaitDefinitionsRequest, ChangeStep, PrepareChangeRequest};
 use ferrymq_types::{ChannelName, QueueManagerName, QueueName, ReasonCode, mqrccf};
@@ -217,8 +217,8 @@ pub(super) struct Others<'a> {
 }
 
 impl Others<'_> {
-    pub(super) fn into_names(self) -> Vec<QueueManagerName> {
-        self.names
+    pub(super) fn names(&self) -> &[QueueManagerName] {
+        &self.names
     }
 
     /// Runs a step on all of them. The answer names the first that fails with another reason than `tolerated`.
@@ -285,11 +285,21 @@ impl Others<'_> {
 
 impl<'a> Executor<'a> {
     pub(super) fn others(&self, action: &Action, object: &str) -> Others<'a> {
-        let objects = self.objects();
-        let cluster = objects.attributes.uniform_cluster();
+        self.others_in(&self.definitions(), action, object)
+    }
+
+    /// As [`Self::others`], after the earlier commands of a plan. They may have joined or left a uniform cluster.
+    pub(super) fn others_in(
+        &self,
+        definitions: &Definitions,
+        action: &Action,
+        object: &str,
+    ) -> Others<'a> {
         let mut names = Vec::new();
-        if let Some(cluster) = cluster.filter(|_| objects.shares_object_of(action)) {
-            let definitions = self.server.host().metadata().definitions();
+        if let Some(objects) = definitions.queue_managers.get(self.name())
+            && let Some(cluster) = objects.attributes.uniform_cluster()
+            && objects.shares_object_of(action)
+        {
             let members = definitions.uniform_members(&cluster);
             names.extend(members.map(|member| member.attributes.name.clone()));
             names.retain(|name| name != self.name());

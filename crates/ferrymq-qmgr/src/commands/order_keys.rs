@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use ferrymq_engine::{ClientRequest, Failure, Reply, Request};
 use ferrymq_mqsc::Answer;
-use ferrymq_objects::{Action, LocalQueue, ObjectKind, OperatorMessage, Queue, QueueManager};
+use ferrymq_objects::{
+    Action, Definitions, LocalQueue, ObjectKind, OperatorMessage, Queue, QueueManager,
+};
 use ferrymq_types::{QueueName, ReasonCode};
 
 use super::Executor;
@@ -91,6 +93,7 @@ impl Executor<'_> {
     /// Asks every member that has the queue. One that does not answer holds up no change.
     pub(super) async fn refusal_of_order_key(
         &self,
+        definitions: &Definitions,
         action: &Action,
         is_dry_run: bool,
     ) -> Option<Answer> {
@@ -100,7 +103,10 @@ impl Executor<'_> {
         if dynamic.get(&queue).and_then(LocalQueue::order_key) == Some(key) {
             return None;
         }
-        let mut members = self.others(action, queue.as_str()).into_names();
+        let mut members = self
+            .others_in(definitions, action, queue.as_str())
+            .names()
+            .to_vec();
         members.push(self.name().clone());
         let call = ReserveKeyIndex {
             queue: queue.to_string(),

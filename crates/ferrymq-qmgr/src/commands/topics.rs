@@ -229,30 +229,39 @@ impl Executor<'_> {
         &self,
         action: &Action,
     ) -> Result<Option<Prepared>, Box<Answer>> {
-        let Some((name, terms)) = Box::pin(self.wanted_terms(action, &self.objects())).await?
-        else {
+        let objects = self.objects();
+        let Some((name, terms)) = Box::pin(self.wanted_terms(action, &objects)).await? else {
             return Ok(None);
         };
-        match Box::pin(self.prepare_subscription(&name, &terms)).await {
-            Ok(prepared) => Ok(Some(prepared)),
-            Err(failure) => Err(self.not_prepared(&name, failure).await),
+        let prepared = Box::pin(self.prepare_subscription(&name, &terms, &objects));
+        prepared.await.map(Some)
+    }
+
+    /// `objects` are the definitions that the subscription will be part of, with their clusters.
+    pub(super) async fn prepare_subscription(
+        &self,
+        name: &str,
+        terms: &SubscriptionTerms,
+        objects: &QueueManager,
+    ) -> Result<Prepared, Box<Answer>> {
+        match Box::pin(self.claim_subscription(name, terms, objects)).await {
+            Ok(prepared) => Ok(prepared),
+            Err(failure) => Err(self.not_prepared(name, failure).await),
         }
     }
 
-    /// As [`Self::check_subscription`], for the definitions of a dry run. It claims no name.
+    /// As [`Self::prepare_subscription`], for a dry run. It claims no name.
     pub(super) async fn preview_subscription(
         &self,
-        action: &Action,
+        name: &str,
+        terms: &SubscriptionTerms,
         objects: &QueueManager,
     ) -> Result<(), Box<Answer>> {
-        let Some((name, terms)) = Box::pin(self.wanted_terms(action, objects)).await? else {
-            return Ok(());
-        };
-        if let Err(failure) = Box::pin(self.check_ready(&name, &terms)).await {
-            return Err(self.not_prepared(&name, failure).await);
+        if let Err(failure) = Box::pin(self.check_ready(name, terms)).await {
+            return Err(self.not_prepared(name, failure).await);
         }
-        if spans_cluster(objects, &terms)
-            && let Some(answer) = Box::pin(self.elsewhere(&name)).await
+        if spans_cluster(objects, terms)
+            && let Some(answer) = Box::pin(self.elsewhere(name)).await
         {
             return Err(Box::new(answer));
         }
@@ -268,7 +277,7 @@ impl Executor<'_> {
     }
 
     /// The name and the valid terms of the subscription that an action defines or alters.
-    async fn wanted_terms(
+    pub(super) async fn wanted_terms(
         &self,
         action: &Action,
         objects: &QueueManager,
@@ -385,14 +394,15 @@ impl Executor<'_> {
         Ok(before.is_none())
     }
 
-    async fn prepare_subscription(
+    async fn claim_subscription(
         &self,
         name: &str,
         terms: &SubscriptionTerms,
+        objects: &QueueManager,
     ) -> Result<Prepared, Failure> {
         let is_new = Box::pin(self.check_ready(name, terms)).await?;
         let homes = self.topic_homes();
-        let home = if spans_cluster(&self.objects(), terms) {
+        let home = if spans_cluster(objects, terms) {
             Some(
                 homes
                     .acquire(&HomeKey::Subscription(name.to_owned()), false)

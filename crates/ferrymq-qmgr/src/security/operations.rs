@@ -184,7 +184,8 @@ impl AdminRequest for crate::schema::admin::v1::ForceBranchRequest {
     }
 }
 
-impl AdminRequest for crate::schema::admin::v1::CheckPlanRequest {
+/// To apply a plan, the caller also needs what each of its commands does.
+impl AdminRequest for crate::schema::admin::v1::PlanRequest {
     fn operation(&self) -> Operation {
         Operation::new("check-plan", Display, &self.queue_manager)
     }

@@ -2,7 +2,7 @@
 
 pub(crate) mod auth;
 mod backups;
-mod mqsc;
+pub(super) mod mqsc;
 
 use std::pin::Pin;
 use std::sync::Arc;

@@ -11,8 +11,8 @@ use tokio::time::timeout;
 use tonic::{Request, Response, Status, Streaming};
 
 use crate::backup::{self, BackupResults};
-use crate::commands::dry_run::CheckIdle;
 use crate::commands::order_keys::ReserveKeyIndex;
+use crate::commands::plan::CheckIdle;
 use crate::commands::{CommandServer, members};
 use crate::dynamic_queues::FindDynamic;
 use crate::engine_thread::handle::{stopping, unexpected};

@@ -1,11 +1,16 @@
-//! `ferrymq.admin.v1.Plans`: dry runs of changes to the definitions.
+//! `ferrymq.admin.v1.Plans`: changes of several definitions, and their dry runs.
 
+use ferrymq_objects::{Command, OperatorMessage};
 use prost::Message as _;
+use tokio_util::sync::CancellationToken;
+use tonic::transport::Channel;
 use tonic::{Request, Response, Status, Streaming};
 
-use crate::commands::dry_run;
+use crate::commands::plan::{Failure, PlanCall};
 use crate::error::call_error_with;
 use crate::schema::admin::v1 as pb;
+use crate::schema::admin::v1::plans_client::PlansClient;
+use crate::services::admin::mqsc::Runner;
 use crate::services::admin::{AdminService, Place, passed_on, run_response};
 use crate::services::server_trait::{apply, grpc_service};
 
@@ -18,72 +23,183 @@ const OVERHEAD_BYTES: usize = 128;
 #[derive(Debug, Clone)]
 pub(crate) struct PlansService(AdminService);
 
+/// All parts of a plan as one request, from a caller who may display.
+async fn receive(
+    service: &AdminService,
+    request: Request<Streaming<pb::PlanRequest>>,
+) -> Result<(Request<pb::PlanRequest>, String), Status> {
+    let (metadata, extensions, mut stream) = request.into_parts();
+    let first = stream.message().await?.unwrap_or_default();
+    let mut whole = Request::from_parts(metadata, extensions, first);
+    let who = service.admit(&whole)?;
+    let plan = whole.get_mut();
+    let size = |it: &pb::PlanRequest| it.encoded_len() + (it.commands.len() + 1) * OVERHEAD_BYTES;
+    let mut bytes = size(plan);
+    while let Some(part) = stream.message().await? {
+        bytes += size(&part);
+        if bytes > PLAN_BYTES_MAX {
+            let text = "the plan exceeds 256 MiB; split the file";
+            return Err(Status::invalid_argument(text));
+        }
+        plan.commands.extend(part.commands);
+    }
+    // A call that its client cancels looks like the end of the stream.
+    let (count, total) = (plan.commands.len(), plan.total);
+    if count as u64 != total {
+        let text = format!("the plan has {count} commands, but its total is {total}");
+        return Err(Status::invalid_argument(text));
+    }
+    Ok((whole, who))
+}
+
+/// The plan for another node, with one command in each part.
+fn parts(mut plan: pb::PlanRequest) -> impl futures::Stream<Item = pb::PlanRequest> {
+    let commands = std::mem::take(&mut plan.commands).into_iter();
+    let rest = commands.map(|command| pb::PlanRequest {
+        commands: vec![command],
+        ..pb::PlanRequest::default()
+    });
+    futures::stream::iter(std::iter::once(plan).chain(rest))
+}
+
+fn client(channel: Channel) -> PlansClient<Channel> {
+    PlansClient::new(channel).max_decoding_message_size(PLAN_BYTES_MAX)
+}
+
+fn response(
+    total: u64,
+    result: Result<Vec<OperatorMessage>, Failure>,
+) -> Result<pb::PlanResponse, Status> {
+    let (remarks, refusals) = match result {
+        Ok(remarks) => (remarks, Vec::new()),
+        Err(Failure::Refused(refusals)) => (Vec::new(), refusals),
+        Err(Failure::Whole(error)) => return Err(error.to_status()),
+    };
+    let refusals = refusals.into_iter().map(|(index, answer)| pb::PlanRefusal {
+        index: index as u64,
+        answer: Some(run_response(answer)),
+    });
+    Ok(pb::PlanResponse {
+        checked: total,
+        refusals: refusals.collect(),
+        remarks: remarks.iter().map(ToString::to_string).collect(),
+    })
+}
+
+/// Why no command of a plan is known to have run.
+fn cause_of_failure(result: &Result<pb::PlanResponse, Status>) -> Option<String> {
+    match result {
+        Ok(response) => {
+            let answer = response.refusals.first()?.answer.as_ref()?;
+            Some(format!("plan refused with reason {}", answer.reason))
+        }
+        Err(status) => Some(status.message().to_owned()),
+    }
+}
+
+async fn off_thread<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Status> {
+    let done = tokio::task::spawn_blocking(work).await;
+    done.map_err(|error| Status::internal(error.to_string()))
+}
+
 impl PlansService {
     pub(crate) fn server(admin: &AdminService) -> pb::plans_server::PlansServer<Self> {
         pb::plans_server::PlansServer::new(Self(admin.clone()))
     }
-}
 
-async fn read_parts(
-    first: pb::CheckPlanRequest,
-    mut rest: Streaming<pb::CheckPlanRequest>,
-) -> Result<Vec<pb::CheckPlanRequest>, Status> {
-    let (mut parts, mut bytes, mut next) = (Vec::new(), 0, Some(first));
-    while let Some(part) = next {
-        bytes += part.encoded_len() + (part.commands.len() + 1) * OVERHEAD_BYTES;
-        if bytes > PLAN_BYTES_MAX {
-            return Err(Status::invalid_argument(
-                "the plan exceeds 256 MiB; split the file",
-            ));
+    /// The enabled command version. It fails without a majority, as every change would.
+    async fn current_version(&self) -> Result<u32, Status> {
+        let metadata = self.0.server.host().metadata();
+        Box::pin(metadata.wait_newest_commands()).await;
+        match Box::pin(metadata.current()).await {
+            Ok(definitions) => Ok(definitions.command_version),
+            Err(error) => Err(call_error_with(error.reason(), error.to_string()).to_status()),
         }
-        parts.push(part);
-        next = rest.message().await?;
     }
-    Ok(parts)
+
+    async fn run(
+        &self,
+        runner: &Runner,
+        mut plan: pb::PlanRequest,
+        abandoned: &CancellationToken,
+    ) -> Result<pb::PlanResponse, Status> {
+        let local = match self.0.route(&mut plan.queue_manager).await? {
+            Place::Here(local) => local,
+            Place::There(member) => {
+                let mut other = client(self.0.channel_to(&member).await?);
+                let call = Box::pin(other.apply_plan(passed_on(parts(plan), runner.name())));
+                let answer = abandoned.run_until_cancelled(call).await;
+                let text = "the caller has left, and the plan may have been applied";
+                return Ok(answer.ok_or_else(|| Status::cancelled(text))??.into_inner());
+            }
+        };
+        let call = PlanCall {
+            server: &self.0.server,
+            local: &local,
+            commands: &plan.commands,
+            who: runner.name(),
+            asker: runner.asker(),
+            seen: plan.seen,
+        };
+        response(plan.total, call.apply(abandoned).await)
+    }
 }
 
 #[apply(grpc_service)]
 impl pb::plans_server::Plans for PlansService {
     async fn check_plan(
         &self,
-        request: Request<Streaming<pb::CheckPlanRequest>>,
-    ) -> Result<Response<pb::CheckPlanResponse>, Status> {
-        let (metadata, extensions, mut stream) = request.into_parts();
-        let first = stream.message().await?.unwrap_or_default();
-        let first = Request::from_parts(metadata, extensions, first);
-        let who = self.0.admit(&first)?;
-        let mut first = first.into_inner();
-        let (place, seen) = (self.0.route(&mut first.queue_manager).await?, first.seen);
-        let parts = read_parts(first, stream).await?;
-        let local = match place {
+        request: Request<Streaming<pb::PlanRequest>>,
+    ) -> Result<Response<pb::PlanResponse>, Status> {
+        let (request, who) = receive(&self.0, request).await?;
+        let mut plan = request.into_inner();
+        let local = match self.0.route(&mut plan.queue_manager).await? {
             Place::Here(local) => local,
             Place::There(member) => {
-                let other = pb::plans_client::PlansClient::new(self.0.channel_to(&member).await?);
-                let mut other = other.max_decoding_message_size(PLAN_BYTES_MAX);
-                return other
-                    .check_plan(passed_on(futures::stream::iter(parts), &who))
-                    .await;
+                let mut other = client(self.0.channel_to(&member).await?);
+                return other.check_plan(passed_on(parts(plan), &who)).await;
             }
         };
-        // Without a majority the real run would refuse every command.
-        let current = Box::pin(self.0.server.host().metadata().current()).await;
-        current.map_err(|error| call_error_with(error.reason(), error.to_string()).to_status())?;
-        let commands: Vec<String> = parts.into_iter().flat_map(|part| part.commands).collect();
-        let refusals = Box::pin(dry_run::refusals(
-            &self.0.server,
-            &local,
-            &commands,
-            &who,
-            seen,
-        ))
-        .await;
-        let refusals = refusals.into_iter().map(|(index, answer)| pb::PlanRefusal {
-            index: index as u64,
-            answer: Some(run_response(answer)),
-        });
-        Ok(Response::new(pb::CheckPlanResponse {
-            checked: commands.len() as u64,
-            refusals: refusals.collect(),
-        }))
+        self.current_version().await?;
+        let call = PlanCall {
+            server: &self.0.server,
+            local: &local,
+            commands: &plan.commands,
+            who: &who,
+            asker: None,
+            seen: plan.seen,
+        };
+        let checked = call.check().await.map(|()| Vec::new());
+        response(plan.total, checked).map(Response::new)
+    }
+
+    async fn apply_plan(
+        &self,
+        request: Request<Streaming<pb::PlanRequest>>,
+    ) -> Result<Response<pb::PlanResponse>, Status> {
+        let (request, _) = receive(&self.0, request).await?;
+        if self.current_version().await? < Command::VERSION_OF_PLANS {
+            return Ok(Response::new(pb::PlanResponse::default()));
+        }
+        let abandoned = CancellationToken::new();
+        let _while_the_caller_waits = abandoned.clone().drop_guard();
+        let (service, admin) = (self.clone(), self.0.clone());
+        let run = async move {
+            // Each command is parsed and written to the audit log.
+            let (runner, plan) = off_thread(move || {
+                let plan = request.get_ref();
+                let runner = admin.runner(&request, &plan.queue_manager, &plan.commands);
+                (runner, request.into_inner())
+            })
+            .await?;
+            let runner = runner?;
+            let result = Box::pin(service.run(&runner, plan, &abandoned)).await;
+            let cause = cause_of_failure(&result);
+            off_thread(move || runner.audit(|_| cause.clone())).await?;
+            result
+        };
+        self.0.to_the_end(run).await?.map(Response::new)
     }
 }

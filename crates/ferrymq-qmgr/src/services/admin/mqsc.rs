@@ -14,7 +14,7 @@ use crate::security::{self, Arrival, Client, Operation, is_display};
 use crate::services::messaging;
 
 /// A caller who may run commands.
-struct Runner {
+pub(in crate::services) struct Runner {
     actor: Actor,
     /// Set if authority records decide each command, because no role allows them all.
     client: Option<Client>,
@@ -33,18 +33,29 @@ impl Runner {
         }
     }
 
-    /// Commands that a role allows were recorded beforehand. Whether authority records allow one is known only now.
+    pub(in crate::services) fn name(&self) -> &str {
+        self.actor.name()
+    }
+
+    pub(in crate::services) fn asker(&self) -> Option<&Asker> {
+        self.client.as_ref().map(|client| &client.asker)
+    }
+
     fn audit_results(&self, answers: Result<&[pb::RunMqscResponse], &Status>) {
+        self.audit(|index| match answers {
+            Ok(answers) => answers
+                .get(index)
+                .filter(|answer| answer.reason != 0)
+                .map(|answer| format!("reason {}", answer.reason)),
+            Err(status) => Some(status.message().to_owned()),
+        });
+    }
+
+    /// Commands that a role allows were recorded beforehand. Whether authority records allow one is known only now.
+    pub(in crate::services) fn audit(&self, cause_of_failure: impl Fn(usize) -> Option<String>) {
         for (index, command) in self.changes.iter().enumerate() {
-            let cause = match answers {
-                Ok(answers) => answers
-                    .get(index)
-                    .filter(|answer| answer.reason != 0)
-                    .map(|answer| format!("reason {}", answer.reason)),
-                Err(status) => Some(status.message().to_owned()),
-            };
             let Some(command) = command else { continue };
-            match (cause, &self.client) {
+            match (cause_of_failure(index), &self.client) {
                 (None, None) => {}
                 (None, Some(_)) => self.actor.allowed(self.action(command)),
                 (Some(cause), None) => self
@@ -108,10 +119,7 @@ impl AdminService {
         runner: &Runner,
         request: pb::RunMqscRequest,
     ) -> Result<pb::RunMqscResponse, Status> {
-        let (who, asker) = (
-            runner.actor.name(),
-            runner.client.as_ref().map(|client| &client.asker),
-        );
+        let (who, asker) = (runner.name(), runner.asker());
         self.dispatch(request, who, asker).await
     }
 
@@ -148,10 +156,7 @@ impl AdminService {
         runner: &Runner,
         mut request: pb::RunMqscCommandsRequest,
     ) -> Result<Vec<pb::RunMqscResponse>, Status> {
-        let (who, asker) = (
-            runner.actor.name(),
-            runner.client.as_ref().map(|client| &client.asker),
-        );
+        let (who, asker) = (runner.name(), runner.asker());
         match self.route(&mut request.queue_manager).await? {
             Place::Here(local) => {
                 let answers =
@@ -174,7 +179,7 @@ impl AdminService {
 
     /// Authorises the commands by role. Failing that, the caller connects as an application does, if the queue manager is on this
     /// node and has authority records enabled.
-    fn runner<T>(
+    pub(in crate::services) fn runner<T>(
         &self,
         request: &Request<T>,
         queue_manager: &str,

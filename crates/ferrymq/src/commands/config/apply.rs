@@ -1,21 +1,25 @@
-//! `ferrymq config apply`. The queue manager checks the whole plan first. If it refuses a command all the same, because something has
-//! changed since, the earlier commands are undone. A run that is cut off leaves the beginning of the plan, whose order keeps
-//! the security intact.
+//! `ferrymq config apply`. The queue manager checks the plan, and then makes all its changes or none.
+
+mod stepwise;
+
+use std::time::Duration;
 
 use ferrymq_client::ClientError;
 use ferrymq_client::admin_wire::RunMqscResponse;
 use ferrymq_mqsc::{Change, Rehearsal, Statement, Subject, protecting_records};
 use ferrymq_types::ReasonCode;
 
-use super::{ChangeDocument, PlanDocument, Runner, planned};
+use super::{ChangeDocument, PlanDocument, planned};
 use crate::cli::PlanArgs;
-use crate::commands::sugar::succeeded;
 use crate::failure::Failure;
 use crate::input;
 use crate::invocation::{Connected, Invocation};
 use crate::output::plural;
 
-const REMEDY: &str = "`config diff` shows the rest, and repeating the command applies it";
+const UNKNOWN: &str = "either all changes were made or none; `config diff` shows which, and repeating the command is safe";
+
+/// Added to the time limit of a call for each command of a plan.
+const TIME_PER_COMMAND: Duration = Duration::from_millis(50);
 
 pub(super) async fn run(
     invocation: &mut Invocation,
@@ -76,7 +80,7 @@ pub(super) async fn run(
 struct Step {
     change: Change,
     refusal: Option<RunMqscResponse>,
-    /// The queue cannot be left out any more, because the plan removes records that protect it.
+    /// A queue with messages cannot be left out any more: they came after the check.
     is_required: bool,
 }
 
@@ -105,14 +109,6 @@ impl Step {
         ChangeDocument {
             refused: self.refusal.as_ref().map(|it| it.lines.join(" ")),
             ..ChangeDocument::new(&self.change)
-        }
-    }
-
-    fn inverse(&self) -> Change {
-        match self.change.clone() {
-            Change::Add(new) => Change::Remove(new),
-            Change::Remove(old) => Change::Add(old),
-            Change::Alter { from, to } => Change::Alter { from: to, to: from },
         }
     }
 }
@@ -144,12 +140,12 @@ impl Plan {
         based_on: u64,
     ) -> Result<(), Failure> {
         let (steps, statements) = self.statements();
+        if steps.is_empty() {
+            return Ok(());
+        }
         let commands = statements.iter().map(ToString::to_string).collect();
-        let (admin, seen) = (
-            connected.client.admin(),
-            (based_on != 0).then_some(based_on),
-        );
-        let Some(refusals) = admin
+        let (admin, seen) = (connected.client.admin(), seen(based_on));
+        let Some(report) = admin
             .check_plan(&connected.queue_manager(), commands, seen)
             .await?
         else {
@@ -158,7 +154,7 @@ impl Plan {
             );
             return Ok(());
         };
-        for (index, answer) in refusals {
+        for (index, answer) in report.refusals {
             self.step(steps.get(index))?.refusal = Some(answer);
         }
         Ok(())
@@ -189,7 +185,7 @@ impl Plan {
         }
     }
 
-    /// Fails only if a part of the plan may remain applied.
+    /// A refusal is noted in its step, and is no failure.
     async fn execute(
         &mut self,
         invocation: &mut Invocation,
@@ -198,36 +194,31 @@ impl Plan {
         based_on: u64,
     ) -> Result<(), Failure> {
         let (steps, statements) = self.statements();
-        let mut runner = Runner::new(connected, based_on, statements.into());
-        let (mut inverses, mut is_blocked) = (Vec::new(), false);
-        // For Ctrl-C and a timeout.
-        invocation.done = Some(format!("the file may be partly applied; {REMEDY}"));
-        for index in &steps {
-            if is_blocked && !runner.has_answers() {
-                break;
-            }
-            let answer = runner.next_answer(invocation).await;
-            let answer = answer.inspect_err(|_| {
-                let failure = unfinished(inverses.len());
-                invocation.output.remark(&failure.sentence());
-            })?;
-            let step = self.step(Some(index))?;
-            if succeeded(&answer) {
-                inverses.push(step.inverse());
-                continue;
-            }
-            let is_in_doubt = answer.reason == ReasonCode::IN_DOUBT.get();
-            step.refusal = Some(answer);
-            if step.kept_queue().is_some() && !self.opening_steps(before).is_empty() {
-                self.step(Some(index))?.is_required = true;
-            }
-            is_blocked |= self.step(Some(index))?.blocks();
-            if is_in_doubt {
-                return Err(unfinished(inverses.len()));
-            }
+        if steps.is_empty() {
+            return Ok(());
         }
-        if is_blocked {
-            undo(invocation, runner, &inverses).await?;
+        let commands = statements.into_iter().map(|it| it.to_string()).collect();
+        let extra = TIME_PER_COMMAND.saturating_mul(steps.len().try_into().unwrap_or(u32::MAX));
+        let client = invocation.client_for_longer(&connected, extra);
+        let (admin, queue_manager) = (client.admin(), connected.queue_manager());
+        // For Ctrl-C and a timeout.
+        invocation.done = Some(UNKNOWN.to_owned());
+        let report = match admin
+            .apply_plan(&queue_manager, commands, seen(based_on))
+            .await
+        {
+            Ok(Some(report)) => report,
+            Ok(None) => {
+                return stepwise::execute(self, invocation, connected, before, based_on).await;
+            }
+            Err(error) => return Err(unanswered(invocation, error)),
+        };
+        for remark in &report.remarks {
+            invocation.output.remark(remark);
+        }
+        for (index, answer) in report.refusals {
+            let step = self.step(steps.get(index))?;
+            (step.refusal, step.is_required) = (Some(answer), true);
         }
         Ok(())
     }
@@ -251,39 +242,27 @@ impl Plan {
     }
 }
 
-/// Stops at the first refusal, because what remains may need the earlier changes, as a channel needs its CHLAUTH records.
-async fn undo(
-    invocation: &Invocation,
-    mut runner: Runner,
-    inverses: &[Change],
-) -> Result<(), Failure> {
-    for (earlier, inverse) in inverses.iter().enumerate().rev() {
-        for statement in inverse.statements() {
-            runner.continue_with([statement].into());
-            let refusal = runner.next_refusal(invocation).await;
-            if let Some(why) = refusal.unwrap_or_else(|failure| Some(failure.sentence())) {
-                let subject = inverse.definition().title();
-                invocation
-                    .output
-                    .remark(&format!("the change of {subject} cannot be undone: {why}"));
-                return Err(unfinished(earlier + 1));
-            }
-        }
-    }
-    if !inverses.is_empty() {
-        invocation
-            .output
-            .remark(&format!("undid {}", plural(inverses.len(), "change")));
-    }
-    Ok(())
+/// 0 comes from a queue manager that has only just started.
+fn seen(based_on: u64) -> Option<u64> {
+    (based_on != 0).then_some(based_on)
 }
 
-fn unfinished(made: usize) -> Failure {
-    let done = format!(
-        "{} known to be applied, so the file may be partly applied; {REMEDY}",
-        plural(made, "change")
+fn unanswered(invocation: &Invocation, error: ClientError) -> Failure {
+    let reason = error.reason();
+    let is_refused = matches!(
+        reason,
+        ReasonCode::NOT_AUTHORIZED | ReasonCode::NO_QUORUM | ReasonCode::LIMIT_EXCEEDED
     );
-    Failure::Partly { done, cause: None }
+    let result = if is_refused {
+        "nothing was changed"
+    } else {
+        UNKNOWN
+    };
+    invocation.output.remark(result);
+    if reason == ReasonCode::IN_DOUBT {
+        return Failure::from(error).after("the plan was sent".to_owned());
+    }
+    error.into()
 }
 
 /// Whether the user means it.

@@ -1,0 +1,91 @@
+//! Plans: commands that change the definitions together or not at all (ADR 31).
+
+mod apply;
+mod check;
+mod closing;
+
+use std::sync::Arc;
+
+use ferrymq_metadata::ProposeError;
+use ferrymq_mqsc::Answer;
+use ferrymq_objects::OperatorMessage;
+use ferrymq_proto::status::CallError;
+use ferrymq_types::ReasonCode;
+use tokio_util::sync::CancellationToken;
+
+use super::{CommandServer, Executor};
+use crate::authorities::Asker;
+use crate::error::call_error_with;
+use crate::queue_managers::LocalQueueManager;
+
+pub(crate) use closing::CheckIdle;
+
+/// The position and the answer of each command that is refused.
+pub(crate) type Refusals = Vec<(usize, Answer)>;
+
+/// `who`, `asker` and `seen` are as for [`super::run`].
+pub(crate) struct PlanCall<'a> {
+    pub(crate) server: &'a Arc<CommandServer>,
+    pub(crate) local: &'a LocalQueueManager,
+    pub(crate) commands: &'a [String],
+    pub(crate) who: &'a str,
+    pub(crate) asker: Option<&'a Asker>,
+    pub(crate) seen: Option<u64>,
+}
+
+/// Why a plan did not run.
+pub(crate) enum Failure {
+    Refused(Refusals),
+    /// No single command is the cause. Only with 9002 may the plan have been applied.
+    Whole(CallError),
+}
+
+impl Failure {
+    fn at(position: usize, answer: Answer) -> Self {
+        Self::Refused(vec![(position, answer)])
+    }
+
+    fn whole(reason: ReasonCode, text: impl Into<String>) -> Self {
+        Self::Whole(call_error_with(reason, text))
+    }
+}
+
+impl From<ProposeError> for Failure {
+    fn from(error: ProposeError) -> Self {
+        let text = match &error {
+            ProposeError::TooLarge { bytes, max } => format!(
+                "the plan has {bytes} bytes when compressed, and the limit is {max}; apply the file in parts, security records first"
+            ),
+            other => other.to_string(),
+        };
+        Self::whole(error.reason(), text)
+    }
+}
+
+impl<'a> PlanCall<'a> {
+    /// Finds what [`Self::apply`] would refuse now, and changes nothing.
+    pub(crate) async fn check(&self) -> Result<(), Failure> {
+        Box::pin(check::run(self, true)).await.map(drop)
+    }
+
+    /// Returns what the plan did to messages. It gives up if `abandoned` is cancelled before the plan is proposed.
+    ///
+    /// It must be polled to its end, or queues stay closed.
+    pub(crate) async fn apply(
+        &self,
+        abandoned: &CancellationToken,
+    ) -> Result<Vec<OperatorMessage>, Failure> {
+        Box::pin(apply::run(self, abandoned)).await
+    }
+
+    /// Its commands may overwrite each other; `seen` is compared with the definitions before the plan.
+    fn executor(&self) -> Executor<'a> {
+        Executor {
+            server: self.server,
+            local: self.local,
+            who: self.who,
+            asker: self.asker,
+            seen: u64::MAX,
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! The queues that a plan deletes or gives another `USAGE`. They are closed on all members while the plan is decided.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use ferrymq_engine::{ClientRequest, Reply, Request};
+use ferrymq_mqsc::Answer;
+use ferrymq_objects::Command;
+use ferrymq_types::{QueueName, ReasonCode};
+use futures::StreamExt as _;
+
+use super::Failure;
+use crate::commands::Executor;
+use crate::commands::members::{self, Others};
+use crate::engine_thread::handle::{QueueManagerHandle, unexpected};
+use crate::queue_managers::supervisor;
+use crate::replication::MemberCall;
+
+/// So many share a write to the journal. All must be closed well within the time for which another member keeps the first closed.
+const CLOSED_AT_ONCE: usize = 64;
+
+/// Fails with 2055 if the queue has messages, or else with 2042 if it is open.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct CheckIdle {
+    #[prost(string, tag = "1")]
+    queue: String,
+}
+
+impl MemberCall for CheckIdle {
+    const KIND: &'static str = "check-idle";
+    type Reply = ();
+}
+
+impl CheckIdle {
+    pub(crate) async fn answer(
+        self,
+        handle: &QueueManagerHandle,
+    ) -> Result<(), ferrymq_engine::Failure> {
+        let queue = QueueName::new(&self.queue).map_err(|_| unexpected())?;
+        let request = Request::Client(ClientRequest::StatisticsOf(queue.clone()));
+        let Reply::Queues(queues) = handle.connect().ask(request).await? else {
+            return Err(unexpected());
+        };
+        match queues.get(&queue) {
+            Some(it) if it.depth > 0 => Err(ReasonCode::Q_NOT_EMPTY.into()),
+            Some(it) if it.input_handles > 0 || it.output_handles > 0 || it.uncommitted > 0 => {
+                Err(ReasonCode::OBJECT_IN_USE.into())
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+}
+
+impl Executor<'_> {
+    /// Whether all members could close the queue now.
+    pub(super) async fn check_idle(
+        &self,
+        queue: &QueueName,
+        others: &Others<'_>,
+    ) -> Result<(), Box<Answer>> {
+        let name = queue.as_str();
+        let call = CheckIdle {
+            queue: name.to_owned(),
+        };
+        let here = call.clone().answer(&self.local.handle).await;
+        here.map_err(|failure| Answer::failed(failure.reason, name))?;
+        // Members of release 0.2.0 cannot be asked without closing the queue.
+        if self.definitions().command_version < Command::VERSION_OF_HOMES {
+            return Ok(());
+        }
+        let replication = self.server.replication();
+        let answers = replication.ask_members(others.names(), 0, &call).await;
+        for (member, answer) in others.names().iter().zip(answers) {
+            answer.map_err(|failure| members::refusal_by(member, name, failure.reason))?;
+        }
+        Ok(())
+    }
+}
+
+/// Queues that were found empty and unused, each with the position of a command that needs it so.
+#[derive(Default)]
+pub(super) struct IdleQueues<'a>(BTreeMap<QueueName, (usize, Others<'a>)>);
+
+impl<'a> IdleQueues<'a> {
+    pub(super) fn add(&mut self, position: usize, queue: QueueName, others: Others<'a>) {
+        // A plan may join a uniform cluster between two commands for a queue, or leave it.
+        let covers = |(_, known): &(usize, Others<'_>)| known.names().len() >= others.names().len();
+        if !self.0.get(&queue).is_some_and(covers) {
+            self.0.insert(queue, (position, others));
+        }
+    }
+
+    /// Closes all of them, or none.
+    pub(super) async fn close(self, executor: &Executor<'_>) -> Result<ClosedQueues<'a>, Failure> {
+        let has_failed = &AtomicBool::new(false);
+        let steps = self
+            .0
+            .into_iter()
+            .map(|(queue, (position, others))| async move {
+                // A member that is down would make each of the rest wait.
+                if has_failed.load(Ordering::Relaxed) {
+                    return None;
+                }
+                let closed = executor.close_empty(&queue, &others).await;
+                has_failed.fetch_or(closed.is_err(), Ordering::Relaxed);
+                let closed = closed.map_err(|answer| (position, *answer));
+                Some(closed.map(|()| (queue, others)))
+            });
+        let (mut closed, mut refusals) = (ClosedQueues(Vec::new()), Vec::new());
+        for result in run_together(steps.collect()).await.into_iter().flatten() {
+            match result {
+                Ok(queue) => closed.0.push(queue),
+                Err(refusal) => refusals.push(refusal),
+            }
+        }
+        if refusals.is_empty() {
+            return Ok(closed);
+        }
+        closed.reopen(executor, |_| true).await;
+        Err(Failure::Refused(refusals))
+    }
+}
+
+#[must_use]
+pub(super) struct ClosedQueues<'a>(Vec<(QueueName, Others<'a>)>);
+
+impl ClosedQueues<'_> {
+    /// Reopens those that still exist. A deleted one must stay closed on a member that does not have the plan yet.
+    pub(super) async fn reopen(self, executor: &Executor<'_>, exists: impl Fn(&QueueName) -> bool) {
+        let remaining = self.0.into_iter().filter(|(queue, _)| exists(queue));
+        let steps = remaining.map(|closed| executor.go_on(Some(closed)));
+        // After a failure the queue manager is ending, and reopens the queue at its next start.
+        drop(run_together(steps.collect()).await);
+    }
+
+    /// For a plan in doubt: reopens them once the plan is applied or can no longer be. Other members do so by their own timers.
+    pub(super) fn reopen_when_decided(self, executor: &Executor<'_>) {
+        let (server, handle) = (executor.server, executor.local.handle.clone());
+        let queues = self.0.into_iter().map(|(queue, _)| queue).collect();
+        let queue_managers = server.queue_managers().clone();
+        let reopen = supervisor::fence_and_reopen_queues(queue_managers, handle, queues);
+        server.host().tasks().spawn(reopen);
+    }
+}
+
+async fn run_together<F: Future>(steps: Vec<F>) -> Vec<F::Output> {
+    let running = futures::stream::iter(steps).buffer_unordered(CLOSED_AT_ONCE);
+    running.collect().await
+}

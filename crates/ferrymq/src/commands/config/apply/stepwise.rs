@@ -1,0 +1,105 @@
+//! Applies a plan command by command, for a cluster that cannot take it whole: one of release 0.2.0, or one whose upgrade is not
+//! confirmed. After a refusal the earlier commands are undone. A run that is cut off leaves the beginning of the plan.
+
+use ferrymq_mqsc::{Change, Rehearsal};
+use ferrymq_types::ReasonCode;
+
+use super::Plan;
+use crate::commands::config::Runner;
+use crate::commands::sugar::succeeded;
+use crate::failure::Failure;
+use crate::invocation::{Connected, Invocation};
+use crate::output::plural;
+
+const REMEDY: &str = "`config diff` shows the rest, and repeating the command applies it";
+
+/// Fails only if a part of the plan may remain applied.
+pub(super) async fn execute(
+    plan: &mut Plan,
+    invocation: &mut Invocation,
+    connected: Connected,
+    before: &Rehearsal,
+    based_on: u64,
+) -> Result<(), Failure> {
+    let (steps, statements) = plan.statements();
+    if steps.len() > 1 {
+        invocation.output.remark(
+            "warning: until all nodes run this release and an upgrade is confirmed (`ferrymq cluster upgrade`), the changes are made one by one; an interruption leaves a part of them",
+        );
+    }
+    let mut runner = Runner::new(connected, based_on, statements.into());
+    let (mut inverses, mut is_blocked) = (Vec::new(), false);
+    // For Ctrl-C and a timeout.
+    invocation.done = Some(format!("the file may be partly applied; {REMEDY}"));
+    for index in &steps {
+        if is_blocked && !runner.has_answers() {
+            break;
+        }
+        let answer = runner.next_answer(invocation).await;
+        let answer = answer.inspect_err(|_| {
+            let failure = unfinished(inverses.len());
+            invocation.output.remark(&failure.sentence());
+        })?;
+        let step = plan.step(Some(index))?;
+        if succeeded(&answer) {
+            inverses.push(inverse(&step.change));
+            continue;
+        }
+        let is_in_doubt = answer.reason == ReasonCode::IN_DOUBT.get();
+        step.refusal = Some(answer);
+        if step.kept_queue().is_some() && !plan.opening_steps(before).is_empty() {
+            plan.step(Some(index))?.is_required = true;
+        }
+        is_blocked |= plan.step(Some(index))?.blocks();
+        if is_in_doubt {
+            return Err(unfinished(inverses.len()));
+        }
+    }
+    if is_blocked {
+        undo(invocation, runner, &inverses).await?;
+    }
+    Ok(())
+}
+
+fn inverse(change: &Change) -> Change {
+    match change.clone() {
+        Change::Add(new) => Change::Remove(new),
+        Change::Remove(old) => Change::Add(old),
+        Change::Alter { from, to } => Change::Alter { from: to, to: from },
+    }
+}
+
+/// Stops at the first refusal, because what remains may need the earlier changes, as a channel needs its CHLAUTH records.
+async fn undo(
+    invocation: &Invocation,
+    mut runner: Runner,
+    inverses: &[Change],
+) -> Result<(), Failure> {
+    for (earlier, inverse) in inverses.iter().enumerate().rev() {
+        for statement in inverse.statements() {
+            runner.continue_with([statement].into());
+            let refusal = runner.next_refusal(invocation).await;
+            if let Some(why) = refusal.unwrap_or_else(|failure| Some(failure.sentence())) {
+                let subject = inverse.definition().title();
+                invocation
+                    .output
+                    .remark(&format!("the change of {subject} cannot be undone: {why}"));
+                return Err(unfinished(earlier + 1));
+            }
+        }
+    }
+    if !inverses.is_empty() {
+        invocation
+            .output
+            .remark(&format!("undid {}", plural(inverses.len(), "change")));
+    }
+    Ok(())
+}
+
+fn unfinished(made: usize) -> Failure {
+    let done = format!(
+        "{} known to be applied, so the file may be partly applied; {REMEDY}",
+        plural(made, "change")
+    );
+    Failure::Partly { done, cause: None }
+}
