@@ -2,7 +2,6 @@ package io.ferrymq.tests;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
-import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -20,6 +19,7 @@ import java.util.concurrent.Future;
 import org.apache.qpid.jms.JmsConnection;
 import org.apache.qpid.jms.JmsQueue;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Assertions;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
@@ -47,7 +47,8 @@ class DroppedIds {
         Files.writeString(CONFIGURATION, configuration);
         Site.harness("start", 2);
         Site.await("QM2", () -> {
-            try (Connection connection = Site.factory(Site.CCDT, "QM2").createConnection()) {
+            try {
+                Site.factory(Site.CCDT, "QM2").createConnection().close();
                 return true;
             } catch (JMSException starting) {
                 return false;
@@ -92,7 +93,7 @@ class DroppedIds {
                 JMSException doubt = assertInstanceOf(JMSException.class, assertThrows(ExecutionException.class, send::get).getCause());
                 assertEquals("9002", doubt.getErrorCode());
                 assertTrue(doubt.getMessage().contains("its id may have been dropped"), doubt::toString);
-                assertNull(consumer.receiveNoWait());
+                Assertions.assertNull(consumer.receiveNoWait());
             }
         }
     }
