@@ -25,6 +25,7 @@ final class FerryXAResource implements XAResource {
 
     @Override
     public void start(Xid xid, int flags) throws XAException {
+        session.awaitEmptyCommit();
         if (session.isClosed()) {
             throw error(XAException.XAER_RMFAIL, "the session is closed", null);
         }
@@ -121,6 +122,8 @@ final class FerryXAResource implements XAResource {
         } else if (id.equals(duplicate)) {
             duplicate = null;
         } else {
+            // Its messages may return to the same consumer, which must have finished with them.
+            session.awaitEmptyCommit();
             endPrepared("rollback", id);
         }
     }

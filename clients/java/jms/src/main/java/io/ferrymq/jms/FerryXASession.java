@@ -11,12 +11,15 @@ import jakarta.jms.TransactionInProgressException;
 import jakarta.jms.XAQueueSession;
 import jakarta.jms.XATopicSession;
 import java.util.Optional;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 import javax.transaction.xa.XAResource;
+import org.apache.qpid.jms.JmsMessageConsumer;
 import org.apache.qpid.jms.JmsSession;
 import org.apache.qpid.jms.meta.JmsSessionId;
 import org.apache.qpid.jms.meta.JmsTransactionId;
 import org.apache.qpid.jms.policy.JmsDefaultPrefetchPolicy;
+import org.apache.qpid.jms.provider.Provider;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -32,6 +35,9 @@ final class FerryXASession extends JmsSession implements XAQueueSession, XATopic
     /** Kept here, because Qpid JMS refuses to receive on a session that has one. */
     private volatile MessageListener listener;
     private volatile boolean loading;
+    /** Since the last prepare. */
+    private final AtomicBoolean hasClosedConsumer = new AtomicBoolean();
+    private volatile boolean isRestoring;
 
     FerryXASession(FerryConnection owner, JmsSessionId id) throws JMSException {
         super(owner, id, SESSION_TRANSACTED);
@@ -53,15 +59,49 @@ final class FerryXASession extends JmsSession implements XAQueueSession, XATopic
 
     void prepare(JmsTransactionId work, BranchId xid) throws JMSException {
         ControlLink.await(owner.connector().current().prepare(getSessionId(), work, xid), owner.outcomes().deadline());
-        try {
-            ((ExactTransactions) getTransactionContext()).commitEmpty();
-        } catch (JMSException failure) {
-            LOG.debug("the connection failed after branch {} was prepared", xid, failure);
+        // The second phase need not wait for this. But a closed consumer detaches only with it, and until then may exclude the next one.
+        transactions().endPrepared(work, !hasClosedConsumer.getAndSet(false));
+    }
+
+    /** Waits until the transaction of the last prepared branch has ended. */
+    void awaitEmptyCommit() {
+        transactions().awaitEmptyCommit();
+    }
+
+    private XATransactions transactions() {
+        return (XATransactions) getTransactionContext();
+    }
+
+    /** Qpid JMS calls this when a consumer is closed. */
+    @Override
+    protected void remove(JmsMessageConsumer consumer) {
+        hasClosedConsumer.set(true);
+        // A reconnect may close one too, and has a lock that the empty commit needs.
+        if (!isRestoring) {
+            awaitEmptyCommit();
         }
+        super.remove(consumer);
+    }
+
+    @Override
+    protected void onConnectionRecovery(Provider provider) throws Exception {
+        isRestoring = true;
+        try {
+            super.onConnectionRecovery(provider);
+        } finally {
+            isRestoring = false;
+        }
+    }
+
+    @Override
+    protected boolean shutdown(Throwable cause) throws JMSException {
+        awaitEmptyCommit();
+        return super.shutdown(cause);
     }
 
     /** Rolls back, also on a thread that its transaction manager has interrupted. */
     void discard() {
+        awaitEmptyCommit();
         boolean wasInterrupted = Thread.interrupted();
         try {
             super.rollback();
@@ -111,6 +151,7 @@ final class FerryXASession extends JmsSession implements XAQueueSession, XATopic
 
     /** Receives a message for the branch that the container will start. Returns whether one came in time. */
     boolean load(MessageConsumer consumer, long millis) throws JMSException {
+        awaitEmptyCommit();
         if (getTransactionContext().isInDoubt()) {
             discard();
         }

@@ -8,7 +8,7 @@ import org.junit.platform.console.ConsoleLauncher;
 /** Runs the cases that share a cluster; see tests/tests/amqp/library.rs. FERRYMQ_JAVA_CASES=Class#method,Class chooses others. */
 final class Suites {
     private static final Map<String, String> CASES = Map.of(
-            "library", "io.ferrymq.jms.ccdt.Vectors,Stock,Connecting,Commits,Failures,Branches,ServerSessions,Starter,Javax,DroppedIds",
+            "library", "io.ferrymq.jms.ccdt.Vectors,Stock,Connecting,Commits,Failures,Branches,EmptyCommits,ServerSessions,Starter,Javax,DroppedIds",
             "javax", "Commits,Failures,ServerSessions",
             "uniform", "Uniform,Repeats",
             "transfers", "Transfers",
