@@ -342,6 +342,13 @@ impl Database {
         match Checkpoint::new(&db).and_then(|checkpoint| checkpoint.create_checkpoint(directory)) {
             // The attempt has flushed the tables.
             Err(e) if file_copy::is_link_failure(&e) => file_copy::copy(self, directory),
+            // A checkpoint writes to the store too, and RocksDB names the file that failed.
+            Err(e)
+                if e.to_string()
+                    .contains(&format!(": {}/", self.directory.display())) =>
+            {
+                Err(error("flush", &self.directory, &e))
+            }
             linked => linked.map_err(|e| error("copy to", directory, &e)),
         }
     }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 
 use ferrymq_client::Client;
+use ferrymq_tests::command_line::assert_has;
 use ferrymq_tests::skip::skipped;
 use ferrymq_tests::small_disk::SmallDisk;
 use ferrymq_tests::traffic::{drain, get_from, put_to};
@@ -84,6 +85,23 @@ async fn u18_a_node_starts_and_drains_on_a_disk_that_another_program_filled() {
     node.wait_problem("storage", None).await;
     node.mqsc("DEFINE QLOCAL(R)");
     put_all(&client, "R", 0..1, 10).await;
+}
+
+#[test]
+fn regression_a_failed_backup_names_the_disk_that_is_full() {
+    let Some((node, disk)) = on_small_disk(120) else {
+        return;
+    };
+    let target = SmallDisk::mount(node.path("target"), 1).unwrap();
+    let _filler = target.fill();
+    let error = node.run(&["backup", "create", "target/backup"], 1);
+    assert_has(&error, &format!("{}/", node.path("target").display()));
+    drop(target);
+    node.mqsc("DEFINE QLOCAL(NOT.FLUSHED)");
+    let _filler = disk.fill();
+    let error = node.run(&["backup", "create", "backup"], 1);
+    assert_has(&error, "flush data/");
+    assert_has(&error, "no space");
 }
 
 /// Default storage settings, with which the journal starts small.
