@@ -188,6 +188,59 @@ fn the_index_lists_every_page() {
 }
 
 #[test]
+fn regression_the_manual_states_what_operators_once_missed() {
+    for (page, statement) in [
+        (
+            "channels",
+            "[ends the open connections](security.md#open-connections)",
+        ),
+        ("tls", "on server-connection and AMQP channels"),
+        (
+            "messaging",
+            "a deep backlog is read from disk and drains more slowly",
+        ),
+        ("scaling", "cannot leave a suspended member"),
+        ("concepts", "## Choose a topology"),
+        ("backup", "## Testing a restore"),
+        ("backup", "uniform cluster"),
+        ("glossary", "uniform cluster"),
+        ("runbook", "uniform cluster"),
+        ("../CHANGELOG", "[uniform clusters]"),
+    ] {
+        let text = read(repository(&format!("docs/{page}.md"))).to_lowercase();
+        assert!(
+            text.contains(&statement.to_lowercase()),
+            "{page}.md lacks {statement:?}"
+        );
+    }
+}
+
+#[test]
+fn the_manual_names_no_commit_and_no_past_run() {
+    let is_commit = |word: &str| {
+        word.len() == 7
+            && word != "ed25519"
+            && word
+                .bytes()
+                .all(|it| matches!(it, b'0'..=b'9' | b'a'..=b'f'))
+            && word.contains(char::is_alphabetic)
+            && word.contains(char::is_numeric)
+    };
+    for page in pages()
+        .iter()
+        .filter(|it| !it.starts_with(repository("docs/adr")))
+    {
+        let text = prose(page).to_lowercase();
+        let commit = text
+            .split(|c: char| !c.is_alphanumeric())
+            .find(|it| is_commit(it));
+        let remarks = ["earlier build", "ran beside", "not part of this repository"];
+        let remark = remarks.into_iter().find(|it| text.contains(it));
+        assert_eq!(commit.or(remark), None, "{}", page.display());
+    }
+}
+
+#[test]
 fn the_generated_references_are_current() {
     let script = format!(
         r#"python3 '{}' --check "$(command -v ferrymq)""#,
