@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_objects::{
     AttributeValue, Attributes, Authority, AuthorityChange, AuthorityObject, ChannelRuleType,
-    DeleteKind, KeptKind, ObjectKind, QueueManager, RuleChange,
+    DeleteKind, KeptKind, ObjectKind, QueueManager, RuleChange, UNICLUS,
 };
 use ferrymq_types::QueueName;
 
@@ -163,6 +163,12 @@ impl Change {
         }
     }
 
+    /// A definition omits a blank `UNICLUS`.
+    pub(crate) fn leaves_uniform_cluster(&self) -> bool {
+        let is_member = |it: &Definition| it.attributes.get(UNICLUS).is_some();
+        matches!(self, Self::Alter { from, to } if is_member(from) && !is_member(to))
+    }
+
     /// `+`, `~` or `-`.
     #[must_use]
     pub const fn sign(&self) -> char {
@@ -214,8 +220,15 @@ impl Change {
     pub fn statements(&self) -> Vec<Statement> {
         match (&self.definition().subject, self) {
             (Subject::QueueManager, Self::Alter { from, to }) => {
+                let mut attributes = differing(from, to);
+                if self.leaves_uniform_cluster() {
+                    let others = attributes.iter().map(|(k, v)| (k, v.clone()));
+                    attributes = others
+                        .chain([(UNICLUS, AttributeValue::text(""))])
+                        .collect();
+                }
                 vec![Statement::AlterQueueManager {
-                    attributes: differing(from, to),
+                    attributes,
                     force: false,
                 }]
             }

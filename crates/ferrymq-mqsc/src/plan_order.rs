@@ -22,6 +22,8 @@ use crate::plan::Change;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Stage {
+    /// First, so that the other members keep their definitions.
+    LeaveUniformCluster,
     RemoveObjects,
     QueueManager,
     SetPolicies,
@@ -50,6 +52,7 @@ impl Placed {
         let usage = definition.attributes.get("USAGE");
         let mut rule = None;
         let stage = match &definition.subject {
+            Subject::QueueManager if change.leaves_uniform_cluster() => Stage::LeaveUniformCluster,
             Subject::QueueManager => Stage::QueueManager,
             Subject::Authority { .. } if removes => Stage::RemoveAuthorities,
             Subject::Authority { .. } => Stage::SetAuthorities,

@@ -205,6 +205,17 @@ fn a_record_is_removed_before_the_one_that_contradicts_it_is_set() {
 }
 
 #[test]
+fn regression_a_file_that_leaves_a_uniform_cluster_does_so_first() {
+    let mut member = queue_manager("ALTER QMGR UNICLUS(U)\nDEFINE QLOCAL(OLD)");
+    let script = read_script("DELETE QLOCAL(OLD)\nALTER QMGR UNICLUS('') MAXUMSGS(7)");
+    let changes = propose(&member, &script, false).changes;
+    make(&mut member, &changes[..1]);
+    assert_eq!(member.queue_manager().attributes.uniform_cluster(), None);
+    make(&mut member, &changes[1..]);
+    assert_eq!(propose(&member, &script[1..], true).changes, []);
+}
+
+#[test]
 fn queues_for_what_failed_go_behind_the_policies_that_name_them() {
     let before = queue_manager(
         "DEFINE QLOCAL(A)\nDEFINE QLOCAL(DLQ.A) USAGE(DLQ)\nDEFINE REDELIVERY('>') DLQMODE(INDIVIDUAL)",
