@@ -59,6 +59,27 @@ def test_a_forwarded_plan_changes_all_members_and_reopens_their_queues(
         Queue(cluster, qmgr, f"P.KEPT@{qmgr}").put("open again")
 
 
+def test_a_file_that_leaves_the_cluster_changes_no_other_member(tmp_path: Path) -> None:
+    file, subscription = tmp_path / "file", "DEFINE SUB(S) TOPICSTR('s') DESTCLAS(MANAGED)"
+    with Cluster(2, "--uniform") as pair:
+        pair.start()
+        pair.mqsc("QM1", "DEFINE QLOCAL(SHARED)", subscription)
+        before = pair.cli("QM1", "config", "export")
+        file.write_text("DELETE QLOCAL(SHARED)\nDEFINE QLOCAL(OWN)\nALTER QMGR UNICLUS('')")
+        pair.cli("QM2", "config", "apply", str(file), "--yes")
+        assert pair.cli("QM1", "config", "export") == before
+        assert "UNICLUS" not in pair.cli("QM2", "config", "export")
+
+        for command, cause in (
+            (subscription, "exists on member QM1"),
+            ("DEFINE QLOCAL(SHARED)", "Run ALTER QMGR UNICLUS first"),
+        ):
+            file.write_text(f"ALTER QMGR UNICLUS(UNIFORM)\n{command}")
+            status, error = dry_run(pair, "QM2", file)
+            assert status == 3
+            assert cause in error
+
+
 def test_a_portable_export_fits_another_installation(
     cluster: Cluster, single: Cluster, tmp_path: Path
 ) -> None:

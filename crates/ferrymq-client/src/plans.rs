@@ -12,7 +12,7 @@ use crate::{Admin, ClientError};
 pub struct PlanReport {
     /// The index and the answer of each command that is refused. If there is one, nothing has changed.
     pub refusals: Vec<(usize, RunMqscResponse)>,
-    /// What an applied plan did to messages.
+    /// What an applied plan did to messages, or what a check left out.
     pub remarks: Vec<String>,
 }
 

@@ -2,9 +2,11 @@
 
 mod channel_rules;
 mod channel_status;
+pub(crate) mod closed_queues;
 mod clusters;
 mod connections;
 mod dead_letters;
+mod defined_subscriptions;
 mod display;
 mod in_use;
 mod leaving;
@@ -109,16 +111,20 @@ pub(crate) async fn run(
     } else {
         answer.seen.max(served)
     };
-    note(local, who, &shown, answer.is_done());
+    note(local, who, &shown, answer.reason);
     answer
 }
 
-fn note(local: &LocalQueueManager, who: &str, shown: &str, is_done: bool) {
+fn note(local: &LocalQueueManager, who: &str, shown: &str, reason: ReasonCode) {
     // Every node's console samples a held queue every few seconds.
     if who == MONITOR_USER && is_display(shown) {
         return;
     }
-    let result = if is_done { "done" } else { "refused" };
+    let result = match reason {
+        ReasonCode::NONE => "done",
+        ReasonCode::IN_DOUBT => "in doubt",
+        _ => "refused",
+    };
     // The command's text is somebody else's: the log escapes it.
     info!(id = "FMQ9050I", qmgr = %local.handle.name(), who, result, "MQSC: {shown}");
 }
@@ -438,9 +444,7 @@ impl Executor<'_> {
             Err(answer) => return *answer,
         };
         let proposed = self.propose(action).await;
-        if let Err(failure) = self.go_on(closed).await {
-            return Answer::failed(failure.reason, self.name().as_str());
-        }
+        Box::pin(self.reopen(Vec::from_iter(closed), outcome(&proposed))).await;
         let committed = match proposed {
             Ok(committed) => committed,
             Err(answer) => return *answer,
@@ -556,17 +560,10 @@ impl Executor<'_> {
         {
             return *answer;
         }
-        match self.propose(action).await {
-            Ok(committed) => made(&committed),
-            Err(answer) => {
-                // In doubt, the queue stays closed: its definition may be gone.
-                let closed = closed.filter(|_| answer.reason != ReasonCode::IN_DOUBT);
-                if let Err(failure) = self.go_on(closed.map(|queue| (queue, others))).await {
-                    return Answer::failed(failure.reason, name);
-                }
-                *answer
-            }
-        }
+        let proposed = self.propose(action).await;
+        let closed = Vec::from_iter(closed.map(|queue| (queue, others)));
+        Box::pin(self.reopen(closed, outcome(&proposed))).await;
+        proposed.map_or_else(|answer| *answer, |committed| made(&committed))
     }
 
     /// The definitions of the dynamic queues, which are this queue manager's alone. `None` asks for all.
@@ -699,6 +696,11 @@ impl Executor<'_> {
             Err(failure) => Answer::failed(failure.reason, name),
         })
     }
+}
+
+fn outcome(proposed: &Result<Committed, Box<Answer>>) -> Result<u64, ReasonCode> {
+    let proposed = proposed.as_ref();
+    proposed.map(|it| it.index).map_err(|answer| answer.reason)
 }
 
 /// A definition was made.

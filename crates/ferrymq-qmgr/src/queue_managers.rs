@@ -1,6 +1,7 @@
 //! The queue managers that run on this node, with their channels.
 
 pub(crate) mod announcements;
+pub(crate) mod fence;
 pub(crate) mod supervisor;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -79,6 +79,10 @@ fn regression_one_refused_command_stops_the_whole_file_and_its_dry_run() {
             "FMQ8037E",
         ),
         (
+            "DEFINE TOPIC(M) TOPICSTR('m') MDURMDL(A)\nDEFINE SUB(M) TOPICSTR('m/1') DESTCLAS(MANAGED)",
+            "2043",
+        ),
+        (
             "DEFINE QLOCAL(SYSTEM.FALLBACK.DEAD.LETTERS)",
             "created automatically",
         ),

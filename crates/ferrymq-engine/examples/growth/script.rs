@@ -367,6 +367,7 @@ fn moving_subscriptions(rig: &mut Rig) {
     };
     for request in [
         TopicRequest::CheckRoom("news".to_owned()),
+        TopicRequest::CheckRoomFor(2),
         TopicRequest::Match(Box::new(found.row.clone())),
         TopicRequest::Adopt(Box::new(found.row), found.queue_settings),
         TopicRequest::DropRepeats(moved(), vec![Sequence::ZERO]),

@@ -32,6 +32,8 @@ pub enum TopicRequest {
     Exchanged(QueueManagerName),
     /// Fail if a durable subscription to this topic could get no managed queue now.
     CheckRoom(String),
+    /// Fail if so many more managed queues could not be created now. Their model queues are not checked.
+    CheckRoomFor(usize),
     /// Reply: [`TopicReply::Names`] of the subscriptions that need a home and have none here, or whose client id is elsewhere.
     Strays,
     /// Reply: [`TopicReply::Subscription`]; 2428 if there is none.

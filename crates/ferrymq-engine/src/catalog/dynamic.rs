@@ -204,13 +204,19 @@ impl Catalog {
 
     /// Whether there are too many dynamic queues for another one with this name or pattern.
     pub(crate) fn is_dynamic_limit_reached(&self, name: &str) -> bool {
+        self.dynamic_room(name) == 0
+    }
+
+    /// How many more dynamic queues with this name or pattern there may be.
+    pub(crate) fn dynamic_room(&self, name: &str) -> usize {
+        let max = self.limits.dynamic_queues_max;
         if self.command_version < Command::VERSION_OF_STORE_REVISION_1 {
             // An older replica may take over, and has one limit for all.
-            self.dynamic.len() >= self.limits.dynamic_queues_max
+            max.saturating_sub(self.dynamic.len())
         } else if Subscriber::is_queue_name(name) {
-            self.managed >= self.managed_max
+            self.managed_max.saturating_sub(self.managed)
         } else {
-            self.dynamic.len().saturating_sub(self.managed) >= self.limits.dynamic_queues_max
+            max.saturating_sub(self.dynamic.len().saturating_sub(self.managed))
         }
     }
 

@@ -2,14 +2,20 @@
 //!
 //! Source: IBM MQ, "ALTER QLOCAL" about `USAGE`, "ALTER CHANNEL" about `XMITQ`.
 
-use ferrymq_engine::{Closing, Failure, Request};
+use std::collections::BTreeSet;
+
+use ferrymq_engine::Closing;
 use ferrymq_mqsc::Answer;
 use ferrymq_objects::{Action, AttributeValue, ObjectClass, Queue, QueueManager};
 use ferrymq_proto::admin_v1::ChangeStep;
 use ferrymq_types::{ChannelName, QueueName, ReasonCode};
 
 use super::Executor;
-use super::members::{self, Closed, Others};
+use super::closed_queues::{self, Closed, run_together};
+use super::members::{self, Others};
+
+/// A queue that is closed here and on the other members that have it.
+pub(super) type ClosedQueue = (QueueName, Others);
 
 /// What must be at rest for a change.
 pub(super) enum Resting {
@@ -70,12 +76,9 @@ pub(super) fn needed(objects: &QueueManager, action: &Action) -> Option<Resting>
     }
 }
 
-impl<'a> Executor<'a> {
-    /// Sees to it that what `action` changes is at rest, and stays so: a queue is closed until [`Executor::go_on`].
-    pub(super) async fn rest(
-        &self,
-        action: &Action,
-    ) -> Result<Option<(QueueName, Others<'a>)>, Box<Answer>> {
+impl Executor<'_> {
+    /// Sees to it that what `action` changes is at rest, and stays so: a queue is closed until [`Executor::reopen`].
+    pub(super) async fn rest(&self, action: &Action) -> Result<Option<ClosedQueue>, Box<Answer>> {
         match needed(&self.objects(), action) {
             None => Ok(None),
             Some(Resting::Channel(name)) => {
@@ -95,7 +98,7 @@ impl<'a> Executor<'a> {
     pub(super) async fn close_empty(
         &self,
         queue: &QueueName,
-        others: &Others<'_>,
+        others: &Others,
     ) -> Result<(), Box<Answer>> {
         others.close(ChangeStep::CloseForChange, None).await?;
         self.close(queue, Closing::Change, others).await.map(drop)
@@ -105,7 +108,7 @@ impl<'a> Executor<'a> {
     pub(super) async fn check_resolved(
         &self,
         channel: &str,
-        others: &Others<'_>,
+        others: &Others,
     ) -> Result<(), Box<Answer>> {
         let here = members::check_resolved(self.local, channel).await;
         here.map_err(|reason| Answer::failed(reason, channel))?;
@@ -116,7 +119,7 @@ impl<'a> Executor<'a> {
     pub(super) async fn check_unused(
         &self,
         channel: &str,
-        others: &Others<'_>,
+        others: &Others,
     ) -> Result<(), Box<Answer>> {
         // That definition makes no channel, so what runs under its name is not affected.
         if self.is_cluster_sender(channel) {
@@ -132,7 +135,7 @@ impl<'a> Executor<'a> {
         &self,
         queue: &QueueName,
         purge: bool,
-        others: &Others<'_>,
+        others: &Others,
     ) -> Result<(), Box<Answer>> {
         let tolerated = purge.then_some(ReasonCode::Q_NOT_EMPTY);
         others
@@ -150,10 +153,7 @@ impl<'a> Executor<'a> {
             match others.run(ChangeStep::Purge, None).await {
                 Ok(()) if here == Closed::Empty => return Ok(()),
                 Err(answer) if answer.reason != ReasonCode::Q_NOT_EMPTY => {
-                    others.reopen().await;
-                    let queue = queue.clone();
-                    // If this fails too, the queue manager is ending, and reopens it at its next start.
-                    drop(self.ask(Request::ReopenQueue { queue }).await);
+                    self.release(queue, others, 0).await;
                     return Err(answer);
                 }
                 // A deep queue is still being purged.
@@ -172,24 +172,51 @@ impl<'a> Executor<'a> {
         &self,
         queue: &QueueName,
         closing: Closing,
-        others: &Others<'_>,
+        others: &Others,
     ) -> Result<Closed, Box<Answer>> {
-        let closed = members::close_queue(self.local, queue, closing, self.who.to_owned()).await;
+        let (holder, who) = (others.holder(), self.who.to_owned());
+        let closed = closed_queues::close(self.server, self.local, holder, (queue, closing), who);
+        let closed = closed.await;
         if closed.is_err() {
-            others.reopen().await;
+            others.reopen(0).await;
         }
         closed.map_err(|reason| Box::new(Answer::failed(reason, queue.as_str())))
     }
 
-    /// Reopens a queue that was closed here and on other members.
-    pub(super) async fn go_on(
+    async fn release(&self, queue: &QueueName, others: &Others, index: u64) {
+        let closed = self.server.closed_queues();
+        let here = closed.release(self.local, others.holder(), queue);
+        // After a failure the queue manager is ending, and reopens the queue at its next start.
+        let (_, ()) = tokio::join!(here, others.reopen(index));
+    }
+
+    /// Reopens the queues of one holder that still exist. `outcome` is the index of the change, which this queue manager has, or why
+    /// there is none. If that is in doubt, they reopen in the background once it is decided.
+    pub(super) async fn reopen(
         &self,
-        closed: Option<(QueueName, Others<'_>)>,
-    ) -> Result<(), Failure> {
-        let Some((queue, others)) = closed else {
-            return Ok(());
+        mut closed: Vec<ClosedQueue>,
+        outcome: Result<u64, ReasonCode>,
+    ) {
+        let Some(holder) = closed.first().map(|(_, others)| others.holder()) else {
+            return;
         };
-        others.reopen().await;
-        self.ask(Request::ReopenQueue { queue }).await.map(drop)
+        if outcome != Err(ReasonCode::IN_DOUBT) {
+            let (objects, index) = (self.objects(), outcome.unwrap_or_default());
+            closed.retain(|(queue, _)| matches!(objects.queues.get(queue), Some(Queue::Local(_))));
+            let steps = closed
+                .iter()
+                .map(|(queue, others)| self.release(queue, others, index));
+            run_together(steps.collect()).await;
+            return;
+        }
+        let (server, local) = (self.server.clone(), self.local.clone());
+        self.server.host().tasks().spawn(async move {
+            let remaining =
+                Box::pin(closed_queues::fence_and_release(&server, &local, holder)).await;
+            let (remaining, index) = (BTreeSet::from_iter(remaining), server.host().applied());
+            closed.retain(|(queue, _)| remaining.contains(queue));
+            let steps = closed.iter().map(|(_, others)| others.reopen(index));
+            run_together(steps.collect()).await;
+        });
     }
 }

@@ -53,11 +53,21 @@ impl Executor<'_> {
         action: Option<&Action>,
         before: &Definitions,
     ) -> Option<Answer> {
-        let filled = self.managed_queues(action).await?.filled;
-        let (mut after, command) = (before.clone(), self.command(action?.clone()).ok()?);
+        let action = action.filter(|it| may_delete(it))?;
+        let (mut after, command) = (before.clone(), self.command(action.clone()).ok()?);
         after
             .apply(before.applied_index.saturating_add(1), &command)
             .ok()?;
+        Some(self.topic_needed(before, &after).await?.1)
+    }
+
+    /// As [`Self::topic_in_use`], for any change. Also returns the name of the topic object.
+    pub(super) async fn topic_needed(
+        &self,
+        before: &Definitions,
+        after: &Definitions,
+    ) -> Option<(String, Answer)> {
+        let filled = self.filled_managed_queues().await?.filled;
         let is_member = self.objects().attributes.uniform_cluster().is_some();
         let (member, ended) = after.queue_managers.iter().find_map(|(member, new)| {
             let old = before.queue_managers.get(member)?;
@@ -66,18 +76,20 @@ impl Executor<'_> {
                     && it.terms(new).is_err()
                     && (is_member || filled.iter().any(|(name, ..)| name == it.name.as_str()))
             });
-            Some((member, ended?.name.as_str()))
+            Some((member, ended?))
         })?;
+        let settings = ended.settings();
+        let topic = settings.get("TOPICOBJ").and_then(AttributeValue::as_str);
+        let ended = ended.name.as_str();
         let text = format!(
             "Subscription {ended} on {member} uses this topic object, and would lose its publications. Give it a TOPICSTR and a blank TOPICOBJ, or consume them and run DELETE SUB there."
         );
-        Some(Answer::message(
-            &OperatorMessage {
-                id: "FMQ9726E",
-                text,
-            },
-            ReasonCode::OBJECT_IN_USE,
-        ))
+        let message = OperatorMessage {
+            id: "FMQ9726E",
+            text,
+        };
+        let refusal = Answer::message(&message, ReasonCode::OBJECT_IN_USE);
+        Some((topic.unwrap_or_default().to_owned(), refusal))
     }
 
     /// `None` if the action deletes no managed queue. A queue manager that does not answer also fails the command.

@@ -1,57 +1,35 @@
 //! The part of a command that the members of a uniform cluster must do themselves: the definitions do not know whether a queue is
 //! empty or a channel is in use.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_engine::{Closing, Reply, Request};
 use ferrymq_mqsc::Answer;
 use ferrymq_objects::{Action, Definitions, OperatorMessage};
-use ferrymq_proto::admin_v1::uniform_member_client::UniformMemberClient;
-use ferrymq_proto::admin_v1::{AwaitDefinitionsRequest, ChangeStep, PrepareChangeRequest};
 use ferrymq_types::{ChannelName, QueueManagerName, QueueName, ReasonCode, mqrccf};
 use futures::StreamExt as _;
-use tokio::time::{sleep, timeout};
-use tokio_util::sync::{CancellationToken, DropGuard};
+use tokio::time::timeout;
 use tonic::Extensions;
 use tonic::transport::Channel;
 
+use super::closed_queues::{self, Closed, Holder};
 use super::{CommandServer, Executor};
-use crate::engine_thread::handle::stopping;
 use crate::host::Host;
-use crate::queue_managers::{LocalQueueManager, supervisor};
+use crate::ids;
+use crate::queue_managers::LocalQueueManager;
+use crate::schema::admin::v1::uniform_member_client::UniformMemberClient;
+use crate::schema::admin::v1::{AwaitDefinitionsRequest, ChangeStep, PrepareChangeRequest};
 
 /// How long a member has for a step, a failover included.
 const STEP_TIMEOUT: Duration = Duration::from_secs(15);
-
-/// A purge that takes longer is reported as 2055 and continues. The caller asks again, which also keeps the queue closed.
-const PURGE_WAIT: Duration = Duration::from_secs(5);
-
-/// A queue that another node closed reopens after this time, in case that node has failed.
-const CLOSED_MAX: Duration = Duration::from_secs(60);
 
 /// How long an answer waits for the nodes of other members. One that is slower gets the definitions later.
 const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Members or nodes that are asked at once.
 const ASKED_AT_ONCE: usize = 32;
-
-/// The timers of the queues that were closed for other members.
-#[derive(Debug, Default)]
-pub(super) struct ClosedQueues(Mutex<BTreeMap<(QueueManagerName, QueueName), DropGuard>>);
-
-impl ClosedQueues {
-    /// Stops the queue's timer, and keeps another.
-    fn replace(&self, local: &LocalQueueManager, queue: &QueueName, timer: Option<DropGuard>) {
-        let mut timers = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let key = (local.handle.name().clone(), queue.clone());
-        match timer {
-            Some(timer) => timers.insert(key, timer),
-            None => timers.remove(&key),
-        };
-    }
-}
 
 /// Runs a step on a queue manager that is active on this node.
 pub(crate) async fn run_step(
@@ -67,93 +45,27 @@ pub(crate) async fn run_step(
         ChangeStep::CheckUnused => return check_unused(&local, &request.object).await,
         ChangeStep::CheckResolved => return check_resolved(&local, &request.object).await,
         ChangeStep::Reopen => {
-            server.closed_queues().replace(&local, &queue()?, None);
-            let reopen = Request::ReopenQueue { queue: queue()? };
-            return ask(&local, reopen).await.map(drop);
+            // Otherwise the queue would take messages under its old definition. It reopens by its timer.
+            if !server.queue_managers().wait_served(request.index).await {
+                return Err(ReasonCode::Q_MGR_NOT_AVAILABLE);
+            }
+            let closed = server.closed_queues();
+            return closed.release(&local, request.holder, &queue()?).await;
         }
         ChangeStep::CloseForChange => Closing::Change,
         ChangeStep::CloseForDeletion => Closing::Deletion { purge: false },
         ChangeStep::Purge => Closing::Deletion { purge: true },
     };
     let (queue, who) = (queue()?, request.who.clone());
-    // First, because the caller may be gone before the engine answers.
-    reopen_later(server, &local, &queue);
-    let closed = close_queue(&local, &queue, closing, who).await;
-    match closed.inspect_err(|_| server.closed_queues().replace(&local, &queue, None))? {
+    match closed_queues::close(server, &local, request.holder, (&queue, closing), who).await? {
         Closed::Empty => Ok(()),
         Closed::Purging => Err(ReasonCode::Q_NOT_EMPTY),
     }
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Closed {
-    Empty,
-    Purging,
-}
-
-/// Closes a queue, and waits for its purge up to [`PURGE_WAIT`].
-pub(super) async fn close_queue(
-    local: &LocalQueueManager,
-    queue: &QueueName,
-    closing: Closing,
-    who: String,
-) -> Result<Closed, ReasonCode> {
-    let queue = queue.clone();
-    let close = Request::CloseQueue {
-        queue,
-        closing,
-        who,
-    };
-    let connection = local.handle.connect();
-    let (asked, mut answer) = connection.start(close).await.map_err(|it| it.reason)?;
-    let purges = matches!(closing, Closing::Deletion { purge: true });
-    let long_purge = async {
-        sleep(PURGE_WAIT).await;
-        // A slow engine may yet refuse, and then no other member may purge.
-        local.handle.await_earlier_jobs().await
-    };
-    let reply = tokio::select! {
-        biased;
-        reply = &mut answer => reply,
-        true = long_purge, if purges => match answer.try_recv() {
-            Ok(reply) => Ok(reply),
-            Err(_) => return Ok(Closed::Purging),
-        },
-    };
-    asked.answered();
-    let reply = reply.map_err(|_| stopping().reason)?;
-    reply.map(|_| Closed::Empty).map_err(|it| it.reason)
-}
-
 async fn ask(local: &LocalQueueManager, request: Request) -> Result<Reply, ReasonCode> {
     let reply = local.handle.connect().ask(request).await;
     reply.map_err(|failure| failure.reason)
-}
-
-fn reopen_later(server: &Arc<CommandServer>, local: &LocalQueueManager, queue: &QueueName) {
-    let timer = server.host().shutdown().child_token();
-    let guard = CancellationToken::drop_guard(timer.clone());
-    server.closed_queues().replace(local, queue, Some(guard));
-    let (owner, local, queue) = (server.clone(), local.clone(), queue.clone());
-    let id = move |local: &LocalQueueManager, queue: &QueueName| {
-        local
-            .handle
-            .objects()
-            .queues
-            .get(queue)
-            .map(|q| q.base().id)
-    };
-    let closed = id(&local, &queue);
-    server.host().tasks().spawn(async move {
-        if timer.run_until_cancelled(sleep(CLOSED_MAX)).await.is_none() {
-            return;
-        }
-        owner.closed_queues().replace(&local, &queue, None);
-        if id(&local, &queue) == closed && !local.handle.ended().is_cancelled() {
-            let queue_managers = owner.queue_managers().clone();
-            supervisor::fence_and_reopen_queues(queue_managers, local.handle, vec![queue]).await;
-        }
-    });
 }
 
 /// A sender with batches in doubt must be resolved before it is deleted or gets another transmission queue.
@@ -209,14 +121,24 @@ pub(super) fn refusal_by(name: &QueueManagerName, object: &str, reason: ReasonCo
 }
 
 /// The other members that have the object of a command. There are none outside a uniform cluster.
-pub(super) struct Others<'a> {
-    server: &'a Arc<CommandServer>,
+pub(super) struct Others {
+    server: Arc<CommandServer>,
     names: Vec<QueueManagerName>,
     object: String,
-    who: &'a str,
+    who: String,
+    holder: Holder,
 }
 
-impl Others<'_> {
+impl Others {
+    pub(super) const fn holder(&self) -> Holder {
+        self.holder
+    }
+
+    /// All queues of a plan have one holder.
+    pub(super) fn with_holder(self, holder: Holder) -> Self {
+        Self { holder, ..self }
+    }
+
     pub(super) fn names(&self) -> &[QueueManagerName] {
         &self.names
     }
@@ -227,7 +149,20 @@ impl Others<'_> {
         step: ChangeStep,
         tolerated: Option<ReasonCode>,
     ) -> Result<(), Box<Answer>> {
-        let steps: Vec<_> = self.names.iter().map(|it| self.run_on(it, step)).collect();
+        self.run_at(0, step, tolerated).await
+    }
+
+    async fn run_at(
+        &self,
+        index: u64,
+        step: ChangeStep,
+        tolerated: Option<ReasonCode>,
+    ) -> Result<(), Box<Answer>> {
+        let steps: Vec<_> = self
+            .names
+            .iter()
+            .map(|it| self.run_on(it, index, step))
+            .collect();
         let results = futures::stream::iter(steps).buffered(ASKED_AT_ONCE);
         let results: Vec<_> = results.collect().await;
         let mut failures = self.names.iter().zip(results).filter_map(|(name, result)| {
@@ -248,27 +183,34 @@ impl Others<'_> {
     ) -> Result<(), Box<Answer>> {
         let closed = self.run(step, tolerated).await;
         if closed.is_err() {
-            self.reopen().await;
+            self.reopen(0).await;
         }
         closed
     }
 
-    /// One that does not hear of it reopens after [`CLOSED_MAX`].
-    pub(super) async fn reopen(&self) {
-        drop(self.run(ChangeStep::Reopen, None).await);
+    /// Each waits until it has the definitions up to `index`. One that does not hear of it reopens by its timer.
+    pub(super) async fn reopen(&self, index: u64) {
+        drop(self.run_at(index, ChangeStep::Reopen, None).await);
     }
 
-    async fn run_on(&self, name: &QueueManagerName, step: ChangeStep) -> Result<(), ReasonCode> {
+    async fn run_on(
+        &self,
+        name: &QueueManagerName,
+        index: u64,
+        step: ChangeStep,
+    ) -> Result<(), ReasonCode> {
         let host = self.server.host();
         let request = PrepareChangeRequest {
             queue_manager: name.to_string(),
             step: step.into(),
             object: QueueName::mq_form(&self.object).into_owned(),
-            who: self.who.to_owned(),
+            who: self.who.clone(),
+            holder: self.holder,
+            index,
         };
         let run = async {
             let Some(node) = self.server.replication().other_node_of(name).await else {
-                return Some(run_step(self.server, name, &request).await);
+                return Some(run_step(&self.server, name, &request).await);
             };
             let (mut client, request) = connect(host, node, request).await?;
             let reason = client.prepare_change(request).await.ok()?.get_ref().reason;
@@ -283,8 +225,8 @@ impl Others<'_> {
     }
 }
 
-impl<'a> Executor<'a> {
-    pub(super) fn others(&self, action: &Action, object: &str) -> Others<'a> {
+impl Executor<'_> {
+    pub(super) fn others(&self, action: &Action, object: &str) -> Others {
         self.others_in(&self.definitions(), action, object)
     }
 
@@ -294,7 +236,7 @@ impl<'a> Executor<'a> {
         definitions: &Definitions,
         action: &Action,
         object: &str,
-    ) -> Others<'a> {
+    ) -> Others {
         let mut names = Vec::new();
         if let Some(objects) = definitions.queue_managers.get(self.name())
             && let Some(cluster) = objects.attributes.uniform_cluster()
@@ -305,10 +247,12 @@ impl<'a> Executor<'a> {
             names.retain(|name| name != self.name());
         }
         Others {
-            server: self.server,
+            server: self.server.clone(),
             names,
             object: object.to_owned(),
-            who: self.who,
+            who: self.who.to_owned(),
+            // Without random bytes the command is refused later, for lack of a request id.
+            holder: ids::random().map_or(0, Holder::from_be_bytes),
         }
     }
 

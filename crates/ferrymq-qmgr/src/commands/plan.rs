@@ -3,14 +3,15 @@
 mod apply;
 mod check;
 mod closing;
+mod late;
 
 use std::sync::Arc;
 
 use ferrymq_metadata::ProposeError;
 use ferrymq_mqsc::Answer;
-use ferrymq_objects::OperatorMessage;
+use ferrymq_objects::{Command, OperatorMessage};
 use ferrymq_proto::status::CallError;
-use ferrymq_types::ReasonCode;
+use ferrymq_types::{ReasonCode, mqrccf};
 use tokio_util::sync::CancellationToken;
 
 use super::{CommandServer, Executor};
@@ -45,6 +46,21 @@ impl Failure {
         Self::Refused(vec![(position, answer)])
     }
 
+    fn unless_empty(mut refusals: Refusals) -> Result<(), Self> {
+        if refusals.is_empty() {
+            return Ok(());
+        }
+        refusals.sort_by_key(|(position, _)| *position);
+        Err(Self::Refused(refusals))
+    }
+
+    fn reason(&self) -> ReasonCode {
+        match self {
+            Self::Refused(_) => mqrccf::COMMAND_FAILED,
+            Self::Whole(error) => error.reason,
+        }
+    }
+
     fn whole(reason: ReasonCode, text: impl Into<String>) -> Self {
         Self::Whole(call_error_with(reason, text))
     }
@@ -54,7 +70,7 @@ impl From<ProposeError> for Failure {
     fn from(error: ProposeError) -> Self {
         let text = match &error {
             ProposeError::TooLarge { bytes, max } => format!(
-                "the plan has {bytes} bytes when compressed, and the limit is {max}; apply the file in parts, security records first"
+                "the plan has {bytes} bytes when compressed, and the limit is {max}; apply the file in parts without --prune, security records first, and then whole"
             ),
             other => other.to_string(),
         };
@@ -65,7 +81,14 @@ impl From<ProposeError> for Failure {
 impl<'a> PlanCall<'a> {
     /// Finds what [`Self::apply`] would refuse now, and changes nothing.
     pub(crate) async fn check(&self) -> Result<(), Failure> {
-        Box::pin(check::run(self, true)).await.map(drop)
+        let (checked, mut refusals) = Box::pin(check::run(self, true)).await?;
+        refusals.extend(Box::pin(checked.late_refusals(self)).await);
+        Failure::unless_empty(refusals)?;
+        // Before that, the commands run one by one, however many they are.
+        if checked.after.command_version >= Command::VERSION_OF_PLANS {
+            checked.entry?;
+        }
+        Ok(())
     }
 
     /// Returns what the plan did to messages. It gives up if `abandoned` is cancelled before the plan is proposed.

@@ -6,7 +6,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use ferrymq_types::QueueManagerName;
 
-use super::members::ClosedQueues;
+use super::closed_queues::ClosedQueues;
 use crate::host::Host;
 use crate::queue_managers::QueueManagers;
 use crate::replication::Replication;

@@ -152,7 +152,7 @@ impl Executor<'_> {
             }
             let answer = answer.with_remarks(&remarks);
             let answer = self.follow_up(Some(&one.action), answer).await;
-            note(self.local, self.who, &one.shown, answer.is_done());
+            note(self.local, self.who, &one.shown, answer.reason);
             answers.push(answer);
         }
         answers

@@ -1,8 +1,6 @@
 //! Commands about topics and subscriptions. Subscriptions of applications are known to their queue manager alone.
 
-use ferrymq_engine::{
-    Failure, Reply, Request, TopicRequest, TopicStatus, hears_cluster, spans_cluster,
-};
+use ferrymq_engine::{Failure, Reply, Request, TopicStatus};
 use ferrymq_mqsc::{
     Answer, Display, DisplayNoun, PublisherStatus, SubscriptionStatus, TopicRuntime,
 };
@@ -11,12 +9,12 @@ use ferrymq_objects::{
     ObjectKind, OperatorMessage, QueueManager, SubscriptionTerms,
 };
 use ferrymq_selector::Selector;
-use ferrymq_types::{HomeKey, ObjectId, ReasonCode};
+use ferrymq_types::{ObjectId, QueueManagerName, ReasonCode};
 
 use super::Executor;
-use crate::homes::{Hold, Homes};
+use crate::homes::Homes;
 use crate::moving::cause;
-use crate::subscriptions::{self, CaughtUp, joining};
+use crate::subscriptions;
 
 const SUBSCRIPTION: ObjectKind = ObjectKind::Kept(KeptKind::Subscription);
 
@@ -56,7 +54,7 @@ pub(super) fn moved_topic<'a>(objects: &QueueManager, action: &'a Action) -> Opt
 }
 
 /// The refusal of a command by which a subscription could miss publications of another member.
-fn not_now(name: &str, failure: Failure) -> Answer {
+pub(super) fn not_now(name: &str, failure: Failure) -> Answer {
     let text = format!(
         "Subscription {name} cannot be defined, changed or deleted now: {}.",
         cause(failure)
@@ -70,14 +68,8 @@ fn not_now(name: &str, failure: Failure) -> Answer {
     )
 }
 
-/// Kept until the definition of a subscription is in force.
-pub(super) struct Prepared {
-    _home: Option<Hold>,
-    _publications: CaughtUp,
-}
-
 impl Executor<'_> {
-    fn topic_homes(&self) -> Homes {
+    pub(super) fn topic_homes(&self) -> Homes {
         Homes::new(self.server.replication(), &self.local.handle)
     }
 
@@ -223,59 +215,6 @@ impl Executor<'_> {
         }
     }
 
-    /// Whether a subscription that a command defines can be: what it asks for is looked at before all nodes have it, and no application
-    /// may have one of its name.
-    pub(super) async fn check_subscription(
-        &self,
-        action: &Action,
-    ) -> Result<Option<Prepared>, Box<Answer>> {
-        let objects = self.objects();
-        let Some((name, terms)) = Box::pin(self.wanted_terms(action, &objects)).await? else {
-            return Ok(None);
-        };
-        let prepared = Box::pin(self.prepare_subscription(&name, &terms, &objects));
-        prepared.await.map(Some)
-    }
-
-    /// `objects` are the definitions that the subscription will be part of, with their clusters.
-    pub(super) async fn prepare_subscription(
-        &self,
-        name: &str,
-        terms: &SubscriptionTerms,
-        objects: &QueueManager,
-    ) -> Result<Prepared, Box<Answer>> {
-        match Box::pin(self.claim_subscription(name, terms, objects)).await {
-            Ok(prepared) => Ok(prepared),
-            Err(failure) => Err(self.not_prepared(name, failure).await),
-        }
-    }
-
-    /// As [`Self::prepare_subscription`], for a dry run. It claims no name.
-    pub(super) async fn preview_subscription(
-        &self,
-        name: &str,
-        terms: &SubscriptionTerms,
-        objects: &QueueManager,
-    ) -> Result<(), Box<Answer>> {
-        if let Err(failure) = Box::pin(self.check_ready(name, terms)).await {
-            return Err(self.not_prepared(name, failure).await);
-        }
-        if spans_cluster(objects, terms)
-            && let Some(answer) = Box::pin(self.elsewhere(name)).await
-        {
-            return Err(Box::new(answer));
-        }
-        Ok(())
-    }
-
-    async fn not_prepared(&self, name: &str, failure: Failure) -> Box<Answer> {
-        if failure.reason == ReasonCode::HOME_NOT_AVAILABLE {
-            return Box::new(not_now(name, failure));
-        }
-        let elsewhere = Box::pin(self.elsewhere(name)).await;
-        Box::new(elsewhere.unwrap_or_else(|| Answer::failed(failure.reason, name)))
-    }
-
     /// The name and the valid terms of the subscription that an action defines or alters.
     pub(super) async fn wanted_terms(
         &self,
@@ -374,65 +313,20 @@ impl Executor<'_> {
         Ok(())
     }
 
-    /// There is room for the subscription, and it would miss no publication. Returns whether it is new.
-    async fn check_ready(&self, name: &str, terms: &SubscriptionTerms) -> Result<bool, Failure> {
-        let (homes, engine) = (self.topic_homes(), self.local.handle.connect());
-        let found = subscriptions::find(&engine, name).await?;
-        if terms.destination.is_none() && found.is_none_or(|it| it.queue.is_none()) {
-            subscriptions::ask(&engine, TopicRequest::CheckRoom(terms.topic.to_string())).await?;
-        }
-        let objects = self.objects();
-        let defined = KeptName::new(KeptKind::Subscription, name).ok();
-        let before = defined.and_then(|name| objects.kept.get(&name)?.terms(&objects).ok());
-        match &before {
-            None => joining::check(&homes).await?,
-            Some(before) if before != terms && hears_cluster(&objects, before) => {
-                subscriptions::check_arrived(&homes).await?
-            }
-            Some(_) => {}
-        }
-        Ok(before.is_none())
-    }
-
-    async fn claim_subscription(
-        &self,
-        name: &str,
-        terms: &SubscriptionTerms,
-        objects: &QueueManager,
-    ) -> Result<Prepared, Failure> {
-        let is_new = Box::pin(self.check_ready(name, terms)).await?;
-        let homes = self.topic_homes();
-        let home = if spans_cluster(objects, terms) {
-            Some(
-                homes
-                    .acquire(&HomeKey::Subscription(name.to_owned()), false)
-                    .await?,
-            )
-        } else {
-            None
-        };
-        let publications = subscriptions::catch_up(&homes).await?;
-        if is_new && !terms.request_only {
-            publications.check_retained(terms.clone(), false).await?;
-        }
-        Ok(Prepared {
-            _home: home,
-            _publications: publications,
-        })
-    }
-
     /// The refusal of a command for a subscription that another member has, and this one has not.
-    async fn elsewhere(&self, name: &str) -> Option<Answer> {
+    pub(super) async fn elsewhere(&self, name: &str) -> Option<Answer> {
         let member = subscriptions::other_holder(&self.topic_homes(), name).await?;
-        let text = format!(
-            "Subscription {name} exists on member {member}, which serves it for the whole uniform cluster. Run the command there, or choose another name."
-        );
-        Some(Answer::message(
-            &OperatorMessage {
-                id: "FMQ9725E",
-                text,
-            },
-            ReasonCode::HOME_ELSEWHERE,
-        ))
+        Some(exists_on(&member, name))
     }
+}
+
+pub(super) fn exists_on(member: &QueueManagerName, name: &str) -> Answer {
+    let text = format!(
+        "Subscription {name} exists on member {member}, which serves it for the whole uniform cluster. Run the command there, or choose another name."
+    );
+    let message = OperatorMessage {
+        id: "FMQ9725E",
+        text,
+    };
+    Answer::message(&message, ReasonCode::HOME_ELSEWHERE)
 }

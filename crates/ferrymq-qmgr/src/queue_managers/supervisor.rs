@@ -5,11 +5,11 @@ use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
 
 use ferrymq_engine::Request;
-use ferrymq_objects::{Action, Attributes, ObjectKind};
 use ferrymq_types::{QueueManagerId, QueueManagerName, QueueName, ReasonCode};
 use tokio::sync::oneshot;
 use tracing::{error, info, warn};
 
+use super::fence::fence_queues;
 use super::{LocalQueueManager, QueueManagers};
 use crate::channels::{ChannelInitiator, Dialer};
 use crate::engine_thread::handle::QueueManagerHandle;
@@ -136,50 +136,37 @@ pub(crate) async fn start_single(
 /// The deletion of these queues was begun, and their definitions are still there: it was refused, or is not decided. If one is
 /// deleted after all, what it holds by then is kept and reported.
 async fn reopen_queues(handle: &QueueManagerHandle, closed: Vec<QueueName>) {
-    let qmgr = handle.name();
     for queue in closed {
         let reopen = Request::ReopenQueue {
             queue: queue.clone(),
         };
-        match handle.connect().ask(reopen).await {
-            Ok(_) => {
-                info!(id = "FMQ9045I", %qmgr, %queue, "a deletion that was interrupted left the queue in service")
-            }
-            Err(failure) => {
-                warn!(id = "FMQ9046W", %qmgr, %queue, "the queue stays closed: {}", failure.reason)
-            }
-        }
+        let result = handle.connect().ask(reopen).await;
+        log_reopening(handle, &queue, result.map(drop).map_err(|it| it.reason));
     }
 }
 
-/// The previous active replica's `DELETE` may still be on its way. An empty `ALTER` makes it fail (9014); until that is committed,
-/// the queue stays closed.
-pub(crate) async fn fence_and_reopen_queues(
+pub(crate) fn log_reopening(
+    handle: &QueueManagerHandle,
+    queue: &QueueName,
+    result: Result<(), ReasonCode>,
+) {
+    let qmgr = handle.name();
+    match result {
+        Ok(()) => {
+            info!(id = "FMQ9045I", %qmgr, %queue, "a deletion that was interrupted left the queue in service");
+        }
+        Err(reason) => warn!(id = "FMQ9046W", %qmgr, %queue, "the queue stays closed: {reason}"),
+    }
+}
+
+/// The previous active replica's `DELETE` may still be on its way.
+async fn fence_and_reopen_queues(
     queue_managers: Arc<QueueManagers>,
     handle: QueueManagerHandle,
     closed: Vec<QueueName>,
 ) {
-    let host = queue_managers.host();
-    for queue in closed {
-        let fence = Action::Alter {
-            kind: ObjectKind::LocalQueue,
-            name: queue.to_string(),
-            attributes: Attributes::default(),
-        };
-        while let Err(ReasonCode::NO_QUORUM | ReasonCode::IN_DOUBT | ReasonCode::STOPPING) =
-            queue_managers.alter(handle.name(), fence.clone()).await
-        {
-            if host.pause().await.is_err() || handle.ended().is_cancelled() {
-                return;
-            }
-        }
-        // If the deletion won, the engine must hear of it first.
-        if queue_managers.wait_served(host.applied()).await
-            && handle.objects().queues.contains_key(&queue)
-        {
-            reopen_queues(&handle, vec![queue]).await;
-        }
-    }
+    let fenced = fence_queues(&queue_managers, &handle, closed).await;
+    reopen_queues(&handle, fenced).await;
 }
 
 /// From now on callers do not find the queue manager here.

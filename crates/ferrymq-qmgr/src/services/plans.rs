@@ -1,5 +1,6 @@
 //! `ferrymq.admin.v1.Plans`: changes of several definitions, and their dry runs.
 
+use ferrymq_authority::Permission;
 use ferrymq_objects::{Command, OperatorMessage};
 use prost::Message as _;
 use tokio_util::sync::CancellationToken;
@@ -119,13 +120,45 @@ impl PlansService {
         }
     }
 
+    /// It ignores the caller's authority, so that a reviewer who may only display can check a plan.
+    async fn check(
+        &self,
+        who: &str,
+        mut plan: pb::PlanRequest,
+    ) -> Result<pb::PlanResponse, Status> {
+        let local = match self.0.route(&mut plan.queue_manager).await? {
+            Place::Here(local) => local,
+            Place::There(member) => {
+                let mut other = client(self.0.channel_to(&member).await?);
+                return Ok(other
+                    .check_plan(passed_on(parts(plan), who))
+                    .await?
+                    .into_inner());
+            }
+        };
+        self.current_version().await?;
+        let call = PlanCall {
+            server: &self.0.server,
+            local: &local,
+            commands: &plan.commands,
+            who,
+            asker: None,
+            seen: plan.seen,
+        };
+        response(plan.total, call.check().await.map(|()| Vec::new()))
+    }
+
     async fn run(
         &self,
         runner: &Runner,
         mut plan: pb::PlanRequest,
         abandoned: &CancellationToken,
     ) -> Result<pb::PlanResponse, Status> {
-        let local = match self.0.route(&mut plan.queue_manager).await? {
+        let local = match self
+            .0
+            .route_as(runner.asker(), &mut plan.queue_manager)
+            .await?
+        {
             Place::Here(local) => local,
             Place::There(member) => {
                 let mut other = client(self.0.channel_to(&member).await?);
@@ -154,25 +187,13 @@ impl pb::plans_server::Plans for PlansService {
         request: Request<Streaming<pb::PlanRequest>>,
     ) -> Result<Response<pb::PlanResponse>, Status> {
         let (request, who) = receive(&self.0, request).await?;
-        let mut plan = request.into_inner();
-        let local = match self.0.route(&mut plan.queue_manager).await? {
-            Place::Here(local) => local,
-            Place::There(member) => {
-                let mut other = client(self.0.channel_to(&member).await?);
-                return other.check_plan(passed_on(parts(plan), &who)).await;
-            }
-        };
-        self.current_version().await?;
-        let call = PlanCall {
-            server: &self.0.server,
-            local: &local,
-            commands: &plan.commands,
-            who: &who,
-            asker: None,
-            seen: plan.seen,
-        };
-        let checked = call.check().await.map(|()| Vec::new());
-        response(plan.total, checked).map(Response::new)
+        let is_administrator = self.0.has(&request, Permission::Administer)?;
+        let mut answer = Box::pin(self.check(&who, request.into_inner())).await?;
+        if !is_administrator {
+            let remark = "FMQ8308W: You are no administrator, and your authority for these changes was not checked.";
+            answer.remarks.push(remark.to_owned());
+        }
+        Ok(Response::new(answer))
     }
 
     async fn apply_plan(

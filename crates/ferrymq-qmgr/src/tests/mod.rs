@@ -2,6 +2,7 @@
 
 mod application;
 mod browse_pages;
+mod closed_queues;
 mod homes;
 mod ownership;
 mod pressure;

@@ -186,6 +186,10 @@ impl Rig {
         }
     }
 
+    pub(super) const fn server(&self) -> &Arc<CommandServer> {
+        &self.server
+    }
+
     pub(super) fn queue_manager(&self) -> QueueManagerHandle {
         self.node.replication().queue_manager("").unwrap()
     }

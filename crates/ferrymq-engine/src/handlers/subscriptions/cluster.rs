@@ -72,6 +72,10 @@ impl SubscriptionHandler<'_> {
                 .check_room(&topic)
                 .map(|()| done())
                 .map_err(Failure::from),
+            TopicRequest::CheckRoomFor(count) => self
+                .check_room_for(count)
+                .map(|()| done())
+                .map_err(Failure::from),
             TopicRequest::Find(name) => self.export(&name),
             TopicRequest::Detach(name) => {
                 self.topics.detach_for_move(connection, &name);

@@ -77,8 +77,13 @@ impl SubscriptionHandler<'_> {
             .queues
             .get(&self.topics.attributes(topic).durable_model);
         if !matches!(model, None | Some(Queue::Model(_))) {
-            Err(ReasonCode::OBJECT_TYPE_ERROR)
-        } else if self.catalog.is_dynamic_limit_reached(DURABLE_QUEUES) {
+            return Err(ReasonCode::OBJECT_TYPE_ERROR);
+        }
+        self.check_room_for(1)
+    }
+
+    pub(super) fn check_room_for(&self, count: usize) -> Result<(), ReasonCode> {
+        if self.catalog.dynamic_room(DURABLE_QUEUES) < count {
             Err(ReasonCode::RESOURCE_PROBLEM)
         } else if !self.catalog.puts_allowed() {
             Err(ReasonCode::STORAGE_MEDIUM_FULL)

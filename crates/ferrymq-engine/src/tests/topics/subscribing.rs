@@ -327,6 +327,8 @@ fn managed_queues_have_their_own_limit() {
     b.subscribe(durable("two", "news"));
     b.world.crash();
     b.world.engine.limit_managed_queues(3);
+    let catalog = b.world.engine.catalog();
+    assert_eq!(catalog.dynamic_room(crate::topics::DURABLE_QUEUES), 1);
     let third = b.subscribe(durable("three", "news"));
     assert_eq!(
         b.subscribe_as(C1, to("news")),

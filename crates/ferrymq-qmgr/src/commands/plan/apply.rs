@@ -2,13 +2,13 @@
 
 use ferrymq_metadata::{Plan, ProposeError};
 use ferrymq_mqsc::{Answer, without_secrets};
-use ferrymq_objects::{OperatorMessage, Queue};
+use ferrymq_objects::{Definitions, OperatorMessage};
 use ferrymq_types::ReasonCode;
+use tokio::sync::MutexGuard;
 use tokio_util::sync::CancellationToken;
 
 use super::check::{self, Checked, Needs};
 use super::{Failure, PlanCall};
-use crate::commands::topics::Prepared;
 use crate::commands::{Executor, note};
 
 pub(super) async fn run(
@@ -16,24 +16,21 @@ pub(super) async fn run(
     abandoned: &CancellationToken,
 ) -> Result<Vec<OperatorMessage>, Failure> {
     let result = Box::pin(check_and_commit(call, abandoned)).await;
-    let log = |command: &str, is_done| {
-        note(call.local, call.who, &without_secrets(command).0, is_done);
-        tokio::task::yield_now()
+    let reason = result
+        .as_ref()
+        .err()
+        .map_or(ReasonCode::NONE, Failure::reason);
+    let logged = match &result {
+        Err(Failure::Refused(refusals)) => Vec::from_iter(
+            refusals
+                .iter()
+                .filter_map(|(position, _)| call.commands.get(*position)),
+        ),
+        Ok(_) | Err(Failure::Whole(_)) => Vec::from_iter(call.commands),
     };
-    match &result {
-        Ok(_) => {
-            for command in call.commands {
-                log(command, true).await;
-            }
-        }
-        Err(Failure::Refused(refusals)) => {
-            for (position, _) in refusals {
-                if let Some(command) = call.commands.get(*position) {
-                    log(command, false).await;
-                }
-            }
-        }
-        Err(Failure::Whole(_)) => {}
+    for command in logged {
+        note(call.local, call.who, &without_secrets(command).0, reason);
+        tokio::task::yield_now().await;
     }
     result
 }
@@ -48,69 +45,69 @@ async fn check_and_commit(
     abandoned: &CancellationToken,
 ) -> Result<Vec<OperatorMessage>, Failure> {
     let executor = call.executor();
-    let prepared = abandoned.run_until_cancelled(Box::pin(async {
-        let turn = call.server.security().rule_changes().await;
-        let checked = Box::pin(check::run(call, false)).await?;
-        let subscriptions = Box::pin(prepare_subscriptions(&executor, &checked)).await?;
-        Ok::<_, Failure>((turn, checked, subscriptions))
-    }));
-    let (turn, checked, _subscriptions) = prepared.await.ok_or_else(given_up)??;
-    let Checked {
-        entry,
-        mut needs,
-        after,
-    } = checked;
-    // A former active replica must not change definitions.
-    if !call.local.handle.confirm().await {
-        let text = "the queue manager has moved to another node; repeat the command";
-        return Err(Failure::whole(ReasonCode::Q_MGR_NOT_AVAILABLE, text));
-    }
-    let Some(entry) = entry else {
-        return Ok(follow_up(&executor, &needs).await);
+    let checked = abandoned.run_until_cancelled(Box::pin(check::run(call, false)));
+    let (mut checked, refusals) = checked.await.ok_or_else(given_up)??;
+    Failure::unless_empty(refusals)?;
+    let Some(entry) = checked.entry.clone()? else {
+        return Ok(follow_up(&executor, &checked.needs).await);
     };
-    let closed = Box::pin(std::mem::take(&mut needs.queues).close(&executor)).await?;
+    let closed = Box::pin(std::mem::take(&mut checked.needs.queues).close(&executor)).await?;
     let mut managed = None;
-    if needs.may_discard {
-        managed = Box::pin(executor.filled_managed_queues()).await;
-    }
-    let committed = if abandoned.is_cancelled() {
-        Err(given_up())
-    } else {
-        Box::pin(commit(&executor, &entry, &needs.positions)).await
-    };
-    drop(turn);
-    match &committed {
-        Ok(()) => {
-            let exists = |queue: &_| matches!(after.queue(queue), Some(Queue::Local(_)));
-            Box::pin(closed.reopen(&executor, exists)).await;
+    let committed = async {
+        let last = abandoned.run_until_cancelled(Box::pin(check_last(call, &checked)));
+        let _turn = last.await.ok_or_else(given_up)??;
+        if checked.needs.late.may_end_subscriptions() {
+            managed = Box::pin(executor.filled_managed_queues()).await;
         }
-        Err(Failure::Whole(error)) if error.reason == ReasonCode::IN_DOUBT => {
-            closed.reopen_when_decided(&executor);
-        }
-        Err(_) => Box::pin(closed.reopen(&executor, |_| true)).await,
+        Box::pin(commit(&executor, &entry, &checked.needs.positions)).await
     }
+    .await;
+    let outcome = committed.as_ref().copied().map_err(Failure::reason);
+    Box::pin(executor.reopen(closed, outcome)).await;
     committed?;
-    let mut remarks = Box::pin(follow_up(&executor, &needs)).await;
+    let mut remarks = Box::pin(follow_up(&executor, &checked.needs)).await;
     if let Some(before) = managed {
         remarks.extend(Box::pin(executor.discarded(before)).await);
     }
     Ok(remarks)
 }
 
-async fn prepare_subscriptions(
-    executor: &Executor<'_>,
-    checked: &Checked<'_>,
-) -> Result<Vec<Prepared>, Failure> {
-    let mut all = Vec::new();
-    for (position, name, terms) in &checked.needs.subscriptions {
-        let prepared = executor.prepare_subscription(name, terms, &checked.after);
-        all.push(prepared.await.map_err(|it| Failure::at(*position, *it))?);
+/// Returns the lock of the CHLAUTH records, if the plan changes some: they were checked against each other without it.
+async fn check_last<'a>(
+    call: &PlanCall<'a>,
+    checked: &Checked,
+) -> Result<Option<MutexGuard<'a, ()>>, Failure> {
+    Failure::unless_empty(Box::pin(checked.late_refusals(call)).await)?;
+    // A former active replica must not change definitions.
+    if !call.local.handle.confirm().await {
+        let text = "the queue manager has moved to another node; repeat the command";
+        return Err(Failure::whole(ReasonCode::Q_MGR_NOT_AVAILABLE, text));
     }
-    Ok(all)
+    let Some(position) = checked.needs.channel_rule else {
+        return Ok(None);
+    };
+    let turn = call.server.security().rule_changes().await;
+    let rules = |all: &Definitions| {
+        let own = all.queue_managers.get(call.local.handle.name());
+        own.map(|it| it.channel_rules.clone())
+    };
+    if rules(&call.executor().definitions()) == rules(&checked.before) {
+        return Ok(Some(turn));
+    }
+    let message = OperatorMessage {
+        id: "FMQ8051E",
+        text: "The CHLAUTH records were changed while the plan was checked. Repeat the command if it still applies.".to_owned(),
+    };
+    let refusal = Answer::message(&message, ReasonCode::CHANGED_MEANWHILE);
+    Err(Failure::at(position, refusal))
 }
 
-/// Returns when the queue manager has the plan.
-async fn commit(executor: &Executor<'_>, entry: &Plan, positions: &[usize]) -> Result<(), Failure> {
+/// Returns the index of the plan, once the queue manager has it.
+async fn commit(
+    executor: &Executor<'_>,
+    entry: &Plan,
+    positions: &[usize],
+) -> Result<u64, Failure> {
     let server = executor.server;
     let outcome = Box::pin(server.host().metadata().propose_plan(entry)).await?;
     if let Some((refused, error)) = outcome.refusal() {
@@ -122,14 +119,14 @@ async fn commit(executor: &Executor<'_>, entry: &Plan, positions: &[usize]) -> R
         .wait_served_for(index, entry.extra_time())
         .await;
     if executor.is_served(index).await {
-        return Ok(());
+        return Ok(index);
     }
     let text = "the plan is stored, but the queue manager has not confirmed that it uses it";
     Err(ProposeError::InDoubt(text.to_owned()).into())
 }
 
 /// The definitions have changed by now, so a failure is only a warning.
-async fn follow_up(executor: &Executor<'_>, needs: &Needs<'_>) -> Vec<OperatorMessage> {
+async fn follow_up(executor: &Executor<'_>, needs: &Needs) -> Vec<OperatorMessage> {
     let mut remarks = Vec::new();
     let unfinished = |step: &str, cause: String| OperatorMessage {
         id: "FMQ8307W",

@@ -4,48 +4,97 @@
 use std::sync::Arc;
 
 use ferrymq_engine::FALLBACK_QUEUE;
-use ferrymq_metadata::{PROPOSED_TOGETHER_MAX, Plan, PlanWriter};
+use ferrymq_metadata::{Plan, PlanWriter, ProposeError};
 use ferrymq_mqsc::{Answer, Statement};
 use ferrymq_objects::{
-    Action, Applied, CommandError, Definitions, DeleteKind, KeptKind, ObjectKind, QueueManager,
-    RETAINED_QUEUE, SubscriptionTerms,
+    Action, Applied, CommandError, DefinitionKey, Definitions, DeleteKind, KeptKind, KeptName,
+    ObjectKind, QueueManager, RETAINED_QUEUE,
 };
 use ferrymq_types::{QueueName, ReasonCode};
 
 use super::closing::IdleQueues;
+use super::late::{LateCheck, LateChecks};
 use super::{Failure, PlanCall, Refusals};
+use crate::commands::defined_subscriptions::{Prepared, Wanted};
 use crate::commands::in_use::{self, Resting};
-use crate::commands::{Executor, dead_letters, managed_queues, not_proposed, rights};
+use crate::commands::{Executor, dead_letters, managed_queues, not_proposed, rights, topics};
 
 const SUBSCRIPTION: ObjectKind = ObjectKind::Kept(KeptKind::Subscription);
 
-/// A plan without a refusal.
-pub(super) struct Checked<'a> {
+/// The commands of a plan that have passed.
+pub(super) struct Checked {
     /// `None` if it changes no definition.
-    pub(super) entry: Option<Plan>,
-    pub(super) needs: Needs<'a>,
-    /// The queue manager after the plan. It has its clusters only if the plan has subscriptions.
-    pub(super) after: Arc<QueueManager>,
+    pub(super) entry: Result<Option<Plan>, ProposeError>,
+    pub(super) needs: Needs,
+    pub(super) before: Arc<Definitions>,
+    pub(super) after: Definitions,
+    _subscriptions: Prepared,
+}
+
+impl Checked {
+    pub(super) async fn late_refusals(&self, call: &PlanCall<'_>) -> Refusals {
+        let (executor, change) = (call.executor(), (&*self.before, &self.after));
+        self.needs
+            .late
+            .refusals(&executor, call.commands, change)
+            .await
+    }
 }
 
 /// What must be done around the entry of a plan.
 #[derive(Default)]
-pub(super) struct Needs<'a> {
+pub(super) struct Needs {
     /// For each command of the entry, its position in the plan.
     pub(super) positions: Vec<usize>,
-    pub(super) queues: IdleQueues<'a>,
-    /// Those that the plan defines or alters, each with the position of its command.
-    pub(super) subscriptions: Vec<(usize, String, SubscriptionTerms)>,
+    pub(super) queues: IdleQueues,
+    pub(super) late: LateChecks,
+    /// The position of the first `SET CHLAUTH`.
+    pub(super) channel_rule: Option<usize>,
     pub(super) new_subscriptions: Vec<Applied>,
-    pub(super) may_discard: bool,
     pub(super) sets_uniform_cluster: bool,
     pub(super) for_dead_letters: Vec<Action>,
     /// A publication may have created the queue of retained publications. It is then dynamic, and no part of the definitions.
     pub(super) for_retained_queue: Vec<Action>,
 }
 
-/// Only a run that is no dry run reserves the memory for a new `ORDERKEY`.
-pub(super) async fn run<'a>(call: &PlanCall<'a>, is_dry_run: bool) -> Result<Checked<'a>, Failure> {
+impl Needs {
+    fn add(&mut self, position: usize, action: Action, applied: Applied) {
+        self.positions.push(position);
+        if let Some(name) = new_queue(&action) {
+            self.late.add_new_queue(position, name);
+        }
+        match action.key() {
+            Some(DefinitionKey::ChannelRules(_)) => {
+                self.channel_rule.get_or_insert(position);
+            }
+            Some(DefinitionKey::Object(_, name)) if managed_queues::may_delete(&action) => {
+                self.late.add_ending(position, name);
+            }
+            _ => {}
+        }
+        if matches!(
+            applied,
+            Applied::Created {
+                kind: SUBSCRIPTION,
+                ..
+            }
+        ) {
+            self.new_subscriptions.push(applied);
+        }
+        if action.sets_uniform_cluster() {
+            self.sets_uniform_cluster = true;
+            self.late.add(position, LateCheck::Leaving(action));
+        } else if dead_letters::engine_request(&action).is_some() {
+            self.for_dead_letters.push(action);
+        }
+    }
+}
+
+/// A dry run neither reserves the memory for a new `ORDERKEY` nor claims the names of subscriptions.
+pub(super) async fn run(
+    call: &PlanCall<'_>,
+    is_dry_run: bool,
+) -> Result<(Checked, Refusals), Failure> {
     let executor = call.executor();
     // The fence of a closed queue must come after it.
     let seen = call
@@ -62,18 +111,25 @@ pub(super) async fn run<'a>(call: &PlanCall<'a>, is_dry_run: bool) -> Result<Che
         is_dry_run,
         entry: PlanWriter::new()?,
         needs: Needs::default(),
+        subscriptions: Default::default(),
     };
-    let mut refusals = Box::pin(check.commands(call.commands)).await;
-    let after = Box::pin(check.subscriptions(&mut refusals)).await;
-    if !refusals.is_empty() {
-        refusals.sort_by_key(|(position, _)| *position);
-        return Err(Failure::Refused(refusals));
+    let mut refusals = Vec::new();
+    for (position, text) in call.commands.iter().enumerate() {
+        let checked = Box::pin(check.command(position, text)).await;
+        refusals.extend(checked.err().map(|answer| (position, *answer)));
+        // Most commands wait for nothing, and a node may have only one network thread.
+        tokio::task::yield_now().await;
     }
-    Ok(Checked {
-        entry: check.entry.finish(seen)?,
+    let prepared = Box::pin(check.subscriptions(is_dry_run || !refusals.is_empty())).await;
+    let prepared = prepared.map_err(|refusal| refusals.push(refusal));
+    let checked = Checked {
+        entry: check.entry.finish(seen),
         needs: check.needs,
-        after,
-    })
+        before,
+        after: check.definitions,
+        _subscriptions: prepared.unwrap_or_default(),
+    };
+    Ok((checked, refusals))
 }
 
 fn own(executor: &Executor<'_>, all: &Definitions) -> Result<Arc<QueueManager>, Box<Answer>> {
@@ -120,66 +176,48 @@ struct Check<'a> {
     seen: u64,
     is_dry_run: bool,
     entry: PlanWriter,
-    needs: Needs<'a>,
+    needs: Needs,
+    /// Those that the plan defines or alters, and the positions of their commands.
+    subscriptions: (Vec<Wanted>, Vec<usize>),
 }
 
 impl Check<'_> {
-    async fn commands(&mut self, commands: &[String]) -> Refusals {
-        let (mut refusals, mut position) = (Vec::new(), 0);
-        for some in commands.chunks(PROPOSED_TOGETHER_MAX) {
-            let parsed: Vec<_> = some.iter().map(|text| read(text)).collect();
-            let actions = parsed.iter().flatten().map(|(_, action)| action);
-            let new_queues = actions.filter_map(new_queue).collect();
-            let has_dynamic = Box::pin(self.executor.has_dynamic_queue(new_queues)).await;
-            for command in parsed {
-                let checked = match command {
-                    Ok((statement, action)) => {
-                        Box::pin(self.command(position, &statement, action, has_dynamic)).await
-                    }
-                    Err(answer) => Err(answer),
-                };
-                refusals.extend(checked.err().map(|answer| (position, *answer)));
-                position += 1;
-                // Most commands wait for nothing, and a node may have only one network thread.
-                tokio::task::yield_now().await;
+    /// What a subscription needs depends on the topics and model queues of the whole plan.
+    async fn subscriptions(&self, is_dry_run: bool) -> Result<Prepared, (usize, Answer)> {
+        let (wanted, positions) = &self.subscriptions;
+        if wanted.is_empty() {
+            return Ok(Prepared::default());
+        }
+        let after = self.definitions.known_by(self.executor.name());
+        let after = after.unwrap_or_else(|| self.before.clone());
+        let position = |index: usize| positions.get(index).copied().unwrap_or_default();
+        for fellow in self.new_fellows() {
+            let taken = wanted.iter().enumerate().find(|(_, (name, terms))| {
+                let key = KeptName::new(KeptKind::Subscription, name);
+                terms.hears_others && key.is_ok_and(|key| fellow.kept.contains_key(&key))
+            });
+            if let Some((index, (name, _))) = taken {
+                return Err((
+                    position(index),
+                    topics::exists_on(&fellow.attributes.name, name),
+                ));
             }
         }
-        refusals
+        let prepared = self
+            .executor
+            .prepare_subscriptions(wanted, &after, is_dry_run);
+        prepared
+            .await
+            .map_err(|(index, answer)| (position(index), *answer))
     }
 
-    /// Whether a subscription spans the cluster depends on the topics of the whole plan. Returns [`Checked::after`].
-    async fn subscriptions(&self, refusals: &mut Refusals) -> Arc<QueueManager> {
-        let (me, wanted) = (self.executor.name(), &self.needs.subscriptions);
-        let after = if wanted.is_empty() {
-            self.definitions.queue_managers.get(me).cloned()
-        } else {
-            self.definitions.known_by(me)
-        };
-        let after = after.unwrap_or_else(|| self.before.clone());
-        for (position, name, terms) in wanted {
-            let checked = self
-                .executor
-                .preview_subscription(name, terms, &after)
-                .await;
-            refusals.extend(checked.err().map(|answer| (*position, *answer)));
-        }
-        after
-    }
-
-    async fn command(
-        &mut self,
-        position: usize,
-        statement: &Statement,
-        action: Action,
-        has_dynamic: bool,
-    ) -> Result<(), Box<Answer>> {
+    async fn command(&mut self, position: usize, text: &str) -> Result<(), Box<Answer>> {
+        let (statement, action) = read(text)?;
         let objects = own(&self.executor, &self.definitions)?;
-        self.check_allowed(statement, &action, &objects)?;
+        self.check_allowed(&statement, &action, &objects)?;
         let (executor, definitions) = (&self.executor, &self.definitions);
-        refuse(Box::pin(executor.topic_in_use(Some(&action), definitions)).await)?;
         refuse(Box::pin(executor.refusal_of_change(definitions, &action, self.is_dry_run)).await)?;
-        // For these actions, `change_dynamic` can only refuse.
-        if new_queue(&action).is_some_and(|name| has_dynamic || name.as_str() == FALLBACK_QUEUE) {
+        if new_queue(&action).is_some_and(|name| name.as_str() == FALLBACK_QUEUE) {
             refuse(Box::pin(executor.change_dynamic(&action)).await)?;
         }
         let is_dynamic =
@@ -191,31 +229,40 @@ impl Check<'_> {
         let command = self.executor.command(action)?;
         let index = self.definitions.applied_index.saturating_add(1);
         let applied = self.definitions.apply(index, &command);
-        let applied = applied.map_err(|error| Answer::refused(&error))?;
-        let needs = &mut self.needs;
+        let applied = applied.map_err(|error| self.refusal(&error))?;
         if is_dynamic {
-            needs.for_retained_queue.push(command.action);
+            self.needs.for_retained_queue.push(command.action);
             return Ok(());
         }
         self.entry.push(&command).map_err(|it| not_proposed(&it))?;
-        needs.positions.push(position);
-        let subscription = subscription.map(|(name, terms)| (position, name, terms));
-        needs.subscriptions.extend(subscription);
-        if matches!(
-            applied,
-            Applied::Created {
-                kind: SUBSCRIPTION,
-                ..
-            }
-        ) {
-            needs.new_subscriptions.push(applied);
-        }
-        needs.may_discard |= managed_queues::may_delete(&command.action);
-        needs.sets_uniform_cluster |= command.action.sets_uniform_cluster();
-        if dead_letters::engine_request(&command.action).is_some() {
-            needs.for_dead_letters.push(command.action);
-        }
+        self.subscriptions
+            .extend(subscription.map(|wanted| (wanted, position)));
+        self.needs.add(position, command.action, applied);
         Ok(())
+    }
+
+    /// The members of a uniform cluster that the plan has joined so far. The queue manager cannot ask them yet.
+    fn new_fellows(&self) -> Vec<&Arc<QueueManager>> {
+        let me = self.executor.name();
+        let own = self.definitions.queue_managers.get(me);
+        let cluster = own.and_then(|it| it.attributes.uniform_cluster());
+        let mut all = Vec::new();
+        if cluster.is_some() && cluster != self.before.attributes.uniform_cluster() {
+            all.extend(self.definitions.queue_managers.values());
+            all.retain(|it| {
+                it.attributes.name != *me && it.attributes.uniform_cluster() == cluster
+            });
+        }
+        all
+    }
+
+    fn refusal(&self, error: &CommandError) -> Answer {
+        let mut answer = Answer::refused(error);
+        if matches!(error, CommandError::Exists { .. }) && !self.new_fellows().is_empty() {
+            let advice = "FMQ8309I: The plan joins a uniform cluster, which may have it. Run ALTER QMGR UNICLUS first, and then apply the file.";
+            answer.lines.push(advice.to_owned());
+        }
+        answer
     }
 
     /// The caller's authority is that from before the plan.
@@ -246,19 +293,25 @@ impl Check<'_> {
     ) -> Result<(), Box<Answer>> {
         let (executor, definitions) = (&self.executor, &self.definitions);
         let others = |name: &str| executor.others_in(definitions, action, name);
+        let mut later = |check| {
+            self.needs.late.add(position, check);
+            Ok(())
+        };
         let queue = match (in_use::needed(objects, action), action) {
             (Some(Resting::Queue(queue)), _) => queue,
             (Some(Resting::Channel(name)), _) => {
-                let name = name.as_str();
-                return executor.check_resolved(name, &others(name)).await;
+                return later(LateCheck::ChannelResolved(
+                    name.to_string(),
+                    others(name.as_str()),
+                ));
             }
             (None, Action::Delete { kind, name } | Action::DeleteAlone { kind, name }) => {
                 match (kind, QueueName::new(name)) {
                     (DeleteKind::Channel, _) => {
-                        return executor.check_unused(name, &others(name)).await;
+                        return later(LateCheck::ChannelUnused(name.clone(), others(name)));
                     }
                     (DeleteKind::Kind(SUBSCRIPTION), _) => {
-                        return refuse(executor.awaited_publications(name).await);
+                        return later(LateCheck::Publications(name.clone()));
                     }
                     (DeleteKind::Kind(ObjectKind::LocalQueue), Ok(queue)) => queue,
                     (DeleteKind::Kind(_), _) => return Ok(()),

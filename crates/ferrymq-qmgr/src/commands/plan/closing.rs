@@ -7,17 +7,14 @@ use ferrymq_engine::{ClientRequest, Reply, Request};
 use ferrymq_mqsc::Answer;
 use ferrymq_objects::Command;
 use ferrymq_types::{QueueName, ReasonCode};
-use futures::StreamExt as _;
 
 use super::Failure;
 use crate::commands::Executor;
+use crate::commands::closed_queues::{Holder, run_together};
+use crate::commands::in_use::ClosedQueue;
 use crate::commands::members::{self, Others};
 use crate::engine_thread::handle::{QueueManagerHandle, unexpected};
-use crate::queue_managers::supervisor;
 use crate::replication::MemberCall;
-
-/// So many share a write to the journal. All must be closed well within the time for which another member keeps the first closed.
-const CLOSED_AT_ONCE: usize = 64;
 
 /// Fails with 2055 if the queue has messages, or else with 2042 if it is open.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -56,7 +53,7 @@ impl Executor<'_> {
     pub(super) async fn check_idle(
         &self,
         queue: &QueueName,
-        others: &Others<'_>,
+        others: &Others,
     ) -> Result<(), Box<Answer>> {
         let name = queue.as_str();
         let call = CheckIdle {
@@ -79,71 +76,51 @@ impl Executor<'_> {
 
 /// Queues that were found empty and unused, each with the position of a command that needs it so.
 #[derive(Default)]
-pub(super) struct IdleQueues<'a>(BTreeMap<QueueName, (usize, Others<'a>)>);
+pub(super) struct IdleQueues {
+    queues: BTreeMap<QueueName, (usize, Others)>,
+    holder: Option<Holder>,
+}
 
-impl<'a> IdleQueues<'a> {
-    pub(super) fn add(&mut self, position: usize, queue: QueueName, others: Others<'a>) {
+impl IdleQueues {
+    pub(super) fn add(&mut self, position: usize, queue: QueueName, others: Others) {
         // A plan may join a uniform cluster between two commands for a queue, or leave it.
-        let covers = |(_, known): &(usize, Others<'_>)| known.names().len() >= others.names().len();
-        if !self.0.get(&queue).is_some_and(covers) {
-            self.0.insert(queue, (position, others));
+        let covers = |(_, known): &(usize, Others)| known.names().len() >= others.names().len();
+        if !self.queues.get(&queue).is_some_and(covers) {
+            let holder = *self.holder.get_or_insert(others.holder());
+            self.queues
+                .insert(queue, (position, others.with_holder(holder)));
         }
     }
 
     /// Closes all of them, or none.
-    pub(super) async fn close(self, executor: &Executor<'_>) -> Result<ClosedQueues<'a>, Failure> {
+    pub(super) async fn close(self, executor: &Executor<'_>) -> Result<Vec<ClosedQueue>, Failure> {
         let has_failed = &AtomicBool::new(false);
         let steps = self
-            .0
+            .queues
             .into_iter()
             .map(|(queue, (position, others))| async move {
                 // A member that is down would make each of the rest wait.
                 if has_failed.load(Ordering::Relaxed) {
                     return None;
                 }
-                let closed = executor.close_empty(&queue, &others).await;
+                let closed = Box::pin(executor.close_empty(&queue, &others)).await;
                 has_failed.fetch_or(closed.is_err(), Ordering::Relaxed);
                 let closed = closed.map_err(|answer| (position, *answer));
                 Some(closed.map(|()| (queue, others)))
             });
-        let (mut closed, mut refusals) = (ClosedQueues(Vec::new()), Vec::new());
+        let (mut closed, mut refusals) = (Vec::new(), Vec::new());
         for result in run_together(steps.collect()).await.into_iter().flatten() {
             match result {
-                Ok(queue) => closed.0.push(queue),
+                Ok(queue) => closed.push(queue),
                 Err(refusal) => refusals.push(refusal),
             }
         }
-        if refusals.is_empty() {
-            return Ok(closed);
+        match Failure::unless_empty(refusals) {
+            Ok(()) => Ok(closed),
+            Err(failure) => {
+                executor.reopen(closed, Err(failure.reason())).await;
+                Err(failure)
+            }
         }
-        closed.reopen(executor, |_| true).await;
-        Err(Failure::Refused(refusals))
     }
-}
-
-#[must_use]
-pub(super) struct ClosedQueues<'a>(Vec<(QueueName, Others<'a>)>);
-
-impl ClosedQueues<'_> {
-    /// Reopens those that still exist. A deleted one must stay closed on a member that does not have the plan yet.
-    pub(super) async fn reopen(self, executor: &Executor<'_>, exists: impl Fn(&QueueName) -> bool) {
-        let remaining = self.0.into_iter().filter(|(queue, _)| exists(queue));
-        let steps = remaining.map(|closed| executor.go_on(Some(closed)));
-        // After a failure the queue manager is ending, and reopens the queue at its next start.
-        drop(run_together(steps.collect()).await);
-    }
-
-    /// For a plan in doubt: reopens them once the plan is applied or can no longer be. Other members do so by their own timers.
-    pub(super) fn reopen_when_decided(self, executor: &Executor<'_>) {
-        let (server, handle) = (executor.server, executor.local.handle.clone());
-        let queues = self.0.into_iter().map(|(queue, _)| queue).collect();
-        let queue_managers = server.queue_managers().clone();
-        let reopen = supervisor::fence_and_reopen_queues(queue_managers, handle, queues);
-        server.host().tasks().spawn(reopen);
-    }
-}
-
-async fn run_together<F: Future>(steps: Vec<F>) -> Vec<F::Output> {
-    let running = futures::stream::iter(steps).buffer_unordered(CLOSED_AT_ONCE);
-    running.collect().await
 }

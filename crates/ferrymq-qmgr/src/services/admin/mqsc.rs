@@ -3,6 +3,7 @@
 use ferrymq_authority::{Permission, records_decide};
 use ferrymq_mqsc::{Answer, without_secrets};
 use ferrymq_proto::admin_v1 as pb;
+use ferrymq_types::ReasonCode;
 use tonic::{Request, Status};
 
 use super::{AdminService, Callers, Place, passed_on, run_response};
@@ -10,6 +11,7 @@ use crate::audit::{Action, Actor};
 use crate::authorities::Asker;
 use crate::commands;
 use crate::engine_thread::handle::QueueManagerHandle;
+use crate::error::call_error_with;
 use crate::security::{self, Arrival, Client, Operation, is_display};
 use crate::services::messaging;
 
@@ -123,6 +125,21 @@ impl AdminService {
         self.dispatch(request, who, asker).await
     }
 
+    /// Another node would run the commands as an administrator's, so those that authority records decide are not forwarded.
+    pub(in crate::services) async fn route_as(
+        &self,
+        asker: Option<&Asker>,
+        name: &mut String,
+    ) -> Result<Place, Status> {
+        match self.route(name).await? {
+            Place::There(member) if asker.is_some() => {
+                let text = format!("{name} has moved to node {}; connect again", member.name);
+                Err(call_error_with(ReasonCode::Q_MGR_NOT_AVAILABLE, text).to_status())
+            }
+            place => Ok(place),
+        }
+    }
+
     /// Runs an authorised command on the node of its queue manager.
     pub(in crate::services) async fn dispatch(
         &self,
@@ -130,7 +147,7 @@ impl AdminService {
         who: &str,
         asker: Option<&Asker>,
     ) -> Result<pb::RunMqscResponse, Status> {
-        match self.route(&mut request.queue_manager).await? {
+        match self.route_as(asker, &mut request.queue_manager).await? {
             Place::Here(local) => {
                 let answer = commands::run(
                     &self.server,
@@ -157,7 +174,7 @@ impl AdminService {
         mut request: pb::RunMqscCommandsRequest,
     ) -> Result<Vec<pb::RunMqscResponse>, Status> {
         let (who, asker) = (runner.name(), runner.asker());
-        match self.route(&mut request.queue_manager).await? {
+        match self.route_as(asker, &mut request.queue_manager).await? {
             Place::Here(local) => {
                 let answers =
                     commands::run_all(&self.server, &local, &request.commands, who, asker, None);
@@ -251,7 +268,11 @@ impl AdminService {
     }
 
     /// Whether the caller's roles grant a permission. A node has checked the user whose call it forwards.
-    fn has<T>(&self, request: &Request<T>, permission: Permission) -> Result<bool, Status> {
+    pub(in crate::services) fn has<T>(
+        &self,
+        request: &Request<T>,
+        permission: Permission,
+    ) -> Result<bool, Status> {
         if self.callers == Callers::Nodes {
             return Ok(true);
         }

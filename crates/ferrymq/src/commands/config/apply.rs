@@ -4,8 +4,8 @@ mod stepwise;
 
 use std::time::Duration;
 
-use ferrymq_client::ClientError;
 use ferrymq_client::admin_wire::RunMqscResponse;
+use ferrymq_client::{Client, ClientError};
 use ferrymq_mqsc::{Change, Rehearsal, Statement, Subject, protecting_records};
 use ferrymq_types::ReasonCode;
 
@@ -39,7 +39,10 @@ pub(super) async fn run(
             })
             .collect(),
     );
-    Box::pin(plan.check(invocation, &connected, based_on)).await?;
+    let unchecked = Box::pin(plan.check(invocation, &connected, based_on)).await?;
+    for remark in unchecked.iter().filter(|_| dry_run) {
+        invocation.output.remark(remark);
+    }
     plan.keep_protecting_records(&before);
     if invocation.output.is_text() {
         invocation
@@ -133,18 +136,20 @@ impl Plan {
             .ok_or(ClientError::UnexpectedAnswer)
     }
 
+    /// Returns what the check has left out.
     async fn check(
         &mut self,
         invocation: &Invocation,
         connected: &Connected,
         based_on: u64,
-    ) -> Result<(), Failure> {
+    ) -> Result<Vec<String>, Failure> {
         let (steps, statements) = self.statements();
         if steps.is_empty() {
-            return Ok(());
+            return Ok(Vec::new());
         }
         let commands = statements.iter().map(ToString::to_string).collect();
-        let (admin, seen) = (connected.client.admin(), seen(based_on));
+        let client = client_for_plan(invocation, connected, steps.len());
+        let (admin, seen) = (client.admin(), seen(based_on));
         let Some(report) = admin
             .check_plan(&connected.queue_manager(), commands, seen)
             .await?
@@ -152,12 +157,12 @@ impl Plan {
             invocation.output.remark(
                 "warning: the node's release cannot check a plan, so it may still refuse a change",
             );
-            return Ok(());
+            return Ok(Vec::new());
         };
         for (index, answer) in report.refusals {
             self.step(steps.get(index))?.refusal = Some(answer);
         }
-        Ok(())
+        Ok(report.remarks)
     }
 
     /// The steps, not refused so far, that would open a queue that stays.
@@ -198,8 +203,7 @@ impl Plan {
             return Ok(());
         }
         let commands = statements.into_iter().map(|it| it.to_string()).collect();
-        let extra = TIME_PER_COMMAND.saturating_mul(steps.len().try_into().unwrap_or(u32::MAX));
-        let client = invocation.client_for_longer(&connected, extra);
+        let client = client_for_plan(invocation, &connected, steps.len());
         let (admin, queue_manager) = (client.admin(), connected.queue_manager());
         // For Ctrl-C and a timeout.
         invocation.done = Some(UNKNOWN.to_owned());
@@ -240,6 +244,11 @@ impl Plan {
             cause: None,
         })
     }
+}
+
+fn client_for_plan(invocation: &Invocation, connected: &Connected, commands: usize) -> Client {
+    let extra = TIME_PER_COMMAND.saturating_mul(commands.try_into().unwrap_or(u32::MAX));
+    invocation.client_for_longer(connected, extra)
 }
 
 /// 0 comes from a queue manager that has only just started.

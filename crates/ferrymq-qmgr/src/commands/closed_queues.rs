@@ -1,0 +1,220 @@
+//! The queues of this node that are closed for a change of their definition.
+//!
+//! Several commands or plans can hold one queue closed. It reopens when the last has released it, so that no message reaches a queue
+//! whose deletion is still on its way.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ferrymq_engine::{Closing, Request};
+use ferrymq_types::{ObjectId, QueueManagerName, QueueName, ReasonCode};
+use futures::StreamExt as _;
+use tokio::sync::Mutex;
+use tokio::time::sleep;
+use tokio_util::sync::{CancellationToken, DropGuard};
+
+use super::CommandServer;
+use crate::engine_thread::handle::stopping;
+use crate::queue_managers::fence::fence_queues;
+use crate::queue_managers::{LocalQueueManager, supervisor};
+
+/// A purge that takes longer is reported as 2055 and continues. The caller asks again, which also keeps the queue closed.
+const PURGE_WAIT: Duration = Duration::from_secs(5);
+
+/// A holder loses its queues so long after it has closed the last, in case its node has failed.
+const CLOSED_MAX: Duration = Duration::from_secs(60);
+
+/// So many requests share a write to the journal.
+const AT_ONCE: usize = 64;
+
+/// The random number of a command or plan. Nodes of release 0.2.0 all send 0.
+pub(crate) type Holder = u64;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Closed {
+    Empty,
+    Purging,
+}
+
+#[derive(Debug)]
+struct Hold {
+    /// With their ids, because a name can be deleted and defined again.
+    queues: BTreeMap<QueueName, Option<ObjectId>>,
+    /// A queue manager that starts reopens its queues by itself.
+    ended: CancellationToken,
+    _timer: DropGuard,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct ClosedQueues(Mutex<BTreeMap<QueueManagerName, BTreeMap<Holder, Hold>>>);
+
+fn id_of(local: &LocalQueueManager, queue: &QueueName) -> Option<ObjectId> {
+    let objects = local.handle.objects();
+    objects.queues.get(queue).map(|it| it.base().id)
+}
+
+impl ClosedQueues {
+    async fn hold(
+        &self,
+        local: &LocalQueueManager,
+        holder: Holder,
+        queue: &QueueName,
+        timer: DropGuard,
+    ) {
+        let mut all = self.0.lock().await;
+        let holds = all.entry(local.handle.name().clone()).or_default();
+        let mut queues = holds
+            .remove(&holder)
+            .map(|it| it.queues)
+            .unwrap_or_default();
+        queues.insert(queue.clone(), id_of(local, queue));
+        let hold = Hold {
+            queues,
+            ended: local.handle.ended(),
+            _timer: timer,
+        };
+        holds.insert(holder, hold);
+    }
+
+    /// Reopens the queue, unless another holder keeps it closed.
+    pub(super) async fn release(
+        &self,
+        local: &LocalQueueManager,
+        holder: Holder,
+        queue: &QueueName,
+    ) -> Result<(), ReasonCode> {
+        // The engine must have the request before that of a later holder.
+        let mut all = self.0.lock().await;
+        let holds = all.entry(local.handle.name().clone()).or_default();
+        if let Some(own) = holds.get_mut(&holder) {
+            own.queues.remove(queue);
+        }
+        holds.retain(|_, it| !it.queues.is_empty() && !it.ended.is_cancelled());
+        let id = id_of(local, queue);
+        if holds.values().any(|it| it.queues.get(queue) == Some(&id)) {
+            return Ok(());
+        }
+        let (connection, queue) = (local.handle.connect(), queue.clone());
+        let started = connection.start(Request::ReopenQueue { queue }).await;
+        drop(all);
+        let (asked, answer) = started.map_err(|it| it.reason)?;
+        let reply = answer.await.map_err(|_| stopping().reason);
+        asked.answered();
+        reply?.map(drop).map_err(|it| it.reason)
+    }
+
+    /// Forgets the holder's queues that are not to be kept, and returns the others.
+    async fn retain(
+        &self,
+        local: &LocalQueueManager,
+        holder: Holder,
+        keeps: impl Fn(&QueueName, Option<ObjectId>) -> bool,
+    ) -> Vec<QueueName> {
+        let mut all = self.0.lock().await;
+        let holds = all.entry(local.handle.name().clone()).or_default();
+        let Some(own) = holds.get_mut(&holder) else {
+            return Vec::new();
+        };
+        own.queues.retain(|queue, id| keeps(queue, *id));
+        let kept = Vec::from_iter(own.queues.keys().cloned());
+        if kept.is_empty() {
+            holds.remove(&holder);
+        }
+        kept
+    }
+}
+
+/// Closes a queue for a holder, and waits for its purge up to [`PURGE_WAIT`].
+pub(super) async fn close(
+    server: &Arc<CommandServer>,
+    local: &LocalQueueManager,
+    holder: Holder,
+    (queue, closing): (&QueueName, Closing),
+    who: String,
+) -> Result<Closed, ReasonCode> {
+    // First, because the caller may be gone before the engine answers.
+    let (all, timer) = (server.closed_queues(), start_timer(server, local, holder));
+    all.hold(local, holder, queue, timer).await;
+    let closed = close_in_engine(local, queue.clone(), closing, who).await;
+    if closed.is_err() {
+        // An earlier holder may have left meanwhile. The first failure is the one to report.
+        all.release(local, holder, queue).await.unwrap_or_default();
+    }
+    closed
+}
+
+async fn close_in_engine(
+    local: &LocalQueueManager,
+    queue: QueueName,
+    closing: Closing,
+    who: String,
+) -> Result<Closed, ReasonCode> {
+    let close = Request::CloseQueue {
+        queue,
+        closing,
+        who,
+    };
+    let connection = local.handle.connect();
+    let (asked, mut answer) = connection.start(close).await.map_err(|it| it.reason)?;
+    let purges = matches!(closing, Closing::Deletion { purge: true });
+    let long_purge = async {
+        sleep(PURGE_WAIT).await;
+        // A slow engine may yet refuse, and then no other member may purge.
+        local.handle.await_earlier_jobs().await
+    };
+    let reply = tokio::select! {
+        biased;
+        reply = &mut answer => reply,
+        true = long_purge, if purges => match answer.try_recv() {
+            Ok(reply) => Ok(reply),
+            Err(_) => return Ok(Closed::Purging),
+        },
+    };
+    asked.answered();
+    let reply = reply.map_err(|_| stopping().reason)?;
+    reply.map(|_| Closed::Empty).map_err(|it| it.reason)
+}
+
+fn start_timer(
+    server: &Arc<CommandServer>,
+    local: &LocalQueueManager,
+    holder: Holder,
+) -> DropGuard {
+    let timer = server.host().shutdown().child_token();
+    let (owner, local, running) = (server.clone(), local.clone(), timer.clone());
+    server.host().tasks().spawn(async move {
+        if running
+            .run_until_cancelled(sleep(CLOSED_MAX))
+            .await
+            .is_some()
+        {
+            Box::pin(fence_and_release(&owner, &local, holder)).await;
+        }
+    });
+    timer.drop_guard()
+}
+
+/// Releases all queues of a holder once its command is applied or can no longer be. Returns those that still exist.
+pub(crate) async fn fence_and_release(
+    server: &CommandServer,
+    local: &LocalQueueManager,
+    holder: Holder,
+) -> Vec<QueueName> {
+    let (all, handle) = (server.closed_queues(), &local.handle);
+    let exists = |queue: &_, id| !handle.ended().is_cancelled() && id_of(local, queue) == id;
+    let closed = all.retain(local, holder, exists).await;
+    let fenced = fence_queues(server.queue_managers(), handle, closed).await;
+    let steps = fenced.iter().map(|queue| async move {
+        supervisor::log_reopening(handle, queue, all.release(local, holder, queue).await);
+    });
+    run_together(steps.collect()).await;
+    all.retain(local, holder, exists).await;
+    fenced
+}
+
+/// The results are in the order of their completion.
+pub(super) async fn run_together<F: Future>(steps: Vec<F>) -> Vec<F::Output> {
+    let running = futures::stream::iter(steps).buffer_unordered(AT_ONCE);
+    running.collect().await
+}

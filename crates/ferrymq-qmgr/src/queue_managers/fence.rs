@@ -1,0 +1,86 @@
+//! A queue that was closed for a command whose outcome is unknown must stay closed until that command can no longer be applied.
+//! An empty `ALTER` of the queue makes it fail (9014).
+
+use ferrymq_metadata::{PlanWriter, ProposeError};
+use ferrymq_objects::{Action, Attributes, Command, ObjectKind};
+use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
+
+use super::QueueManagers;
+use crate::engine_thread::handle::QueueManagerHandle;
+use crate::ids;
+
+/// Their names fit into one plan.
+const FENCED_AT_ONCE: usize = 10_000;
+
+fn empty_alter(queue: &QueueName) -> Action {
+    Action::Alter {
+        kind: ObjectKind::LocalQueue,
+        name: queue.to_string(),
+        attributes: Attributes::default(),
+    }
+}
+
+/// Returns the queues that still exist and may reopen; none if the queue manager ends first.
+pub(crate) async fn fence_queues(
+    queue_managers: &QueueManagers,
+    handle: &QueueManagerHandle,
+    mut queues: Vec<QueueName>,
+) -> Vec<QueueName> {
+    let host = queue_managers.host();
+    let has_plans = host.metadata().definitions().command_version >= Command::VERSION_OF_PLANS;
+    for some in queues.chunks(if has_plans { FENCED_AT_ONCE } else { 1 }) {
+        loop {
+            let fenced = match some {
+                [one] => queue_managers.alter(handle.name(), empty_alter(one)).await,
+                _ => Box::pin(fence_together(queue_managers, handle.name(), some)).await,
+            };
+            let is_decided = !matches!(
+                fenced,
+                Err(ReasonCode::NO_QUORUM | ReasonCode::IN_DOUBT | ReasonCode::STOPPING)
+            );
+            // If a deletion won, the engine must hear of it first.
+            if is_decided && queue_managers.wait_served(host.applied()).await {
+                break;
+            }
+            if host.pause().await.is_err() || handle.ended().is_cancelled() {
+                return Vec::new();
+            }
+        }
+    }
+    let objects = handle.objects();
+    queues.retain(|queue| objects.queues.contains_key(queue));
+    queues
+}
+
+async fn fence_together(
+    queue_managers: &QueueManagers,
+    name: &QueueManagerName,
+    queues: &[QueueName],
+) -> Result<(), ReasonCode> {
+    let host = queue_managers.host();
+    let reason = |error: ProposeError| error.reason();
+    let mut queues = Vec::from_iter(queues);
+    loop {
+        let definitions = host.metadata().definitions();
+        let objects = definitions.queue_managers.get(name);
+        queues.retain(|queue| objects.is_some_and(|it| it.queues.contains_key(*queue)));
+        let request = ids::random().map_err(|failure| failure.reason)?;
+        let (mut writer, now) = (PlanWriter::new().map_err(reason)?, host.clock().now());
+        for queue in &queues {
+            let command = Command::new(name.clone(), now, request, None, empty_alter(queue));
+            writer.push(&command).map_err(reason)?;
+        }
+        let Some(plan) = writer.finish(0).map_err(reason)? else {
+            return Ok(());
+        };
+        let outcome = host.metadata().propose_plan(&plan).await.map_err(reason)?;
+        if !queue_managers.wait_served(outcome.index()).await {
+            return Err(ReasonCode::IN_DOUBT);
+        }
+        match outcome.refusal() {
+            // The deletion has won.
+            Some((position, _)) if *position < queues.len() => queues.remove(*position),
+            Some(_) | None => return Ok(()),
+        };
+    }
+}

@@ -1,0 +1,116 @@
+//! A queue that is closed for a command takes no message while that command can still be applied.
+
+use std::collections::BTreeSet;
+
+use ferrymq_types::ReasonCode;
+use tokio_util::sync::CancellationToken;
+
+use super::rig::{Rig, put};
+use crate::application::Call;
+use crate::commands::plan::{Failure, PlanCall};
+use crate::commands::{self, closed_queues, members};
+use crate::queue_managers::LocalQueueManager;
+use crate::schema::admin::v1::{ChangeStep, PrepareChangeRequest};
+
+fn first_member(rig: &Rig) -> LocalQueueManager {
+    rig.server().queue_managers().all_local().remove(0)
+}
+
+async fn step(rig: &Rig, holder: u64, step: ChangeStep, queue: &str) {
+    let request = PrepareChangeRequest {
+        step: step.into(),
+        object: queue.to_owned(),
+        holder,
+        ..PrepareChangeRequest::default()
+    };
+    let name = first_member(rig).handle.name().clone();
+    members::run_step(rig.server(), &name, &request)
+        .await
+        .unwrap();
+}
+
+async fn is_open(rig: &Rig, queue: &str) -> bool {
+    let mut session = rig.session_on("QM1", "ALICE").await;
+    let reason = session.call(Call::Put(put(queue, "x"))).await;
+    if reason != 0 {
+        assert_eq!(reason, ReasonCode::Q_DELETED.get());
+        return false;
+    }
+    let (local, clear) = (first_member(rig), format!("CLEAR QLOCAL({queue})"));
+    let answer = Box::pin(commands::run(
+        rig.server(),
+        &local,
+        &clear,
+        "rig",
+        None,
+        None,
+    ))
+    .await;
+    assert!(answer.is_done(), "{answer:?}");
+    true
+}
+
+#[tokio::test]
+async fn regression_a_queue_reopens_only_when_its_last_holder_has_released_it() {
+    let rig = Rig::uniform("DEFINE QLOCAL(HELD)").await;
+    let other = rig.server().queue_managers().all_local().remove(1);
+    // The definitions refuse it, after it has closed the queue on every member.
+    let refused = "ALTER QLOCAL(HELD) USAGE(XMITQ) CLUSTER(C)";
+    let mut holders = BTreeSet::new();
+    // Every order of three steps, each by one of two holders.
+    for draw in (0..64_u64).flat_map(|order| [order % 4, order / 4 % 4, order / 16]) {
+        let holder = draw / 2;
+        if draw % 2 == 0 {
+            holders.insert(holder);
+            step(&rig, holder, ChangeStep::CloseForChange, "HELD").await;
+        } else {
+            holders.remove(&holder);
+            step(&rig, holder, ChangeStep::Reopen, "HELD").await;
+        }
+        assert_eq!(is_open(&rig, "HELD").await, holders.is_empty());
+        let answer = Box::pin(commands::run(
+            rig.server(),
+            &other,
+            refused,
+            "rig",
+            None,
+            None,
+        ))
+        .await;
+        assert!(!answer.is_done());
+        assert_eq!(is_open(&rig, "HELD").await, holders.is_empty());
+    }
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn the_queues_of_a_plan_in_doubt_reopen_after_one_entry_that_refuses_it() {
+    let rig = Rig::uniform("DEFINE QLOCAL(A)\nDEFINE QLOCAL(B)").await;
+    let (server, local) = (rig.server(), &first_member(&rig));
+    for queue in ["A", "B"] {
+        step(&rig, 7, ChangeStep::CloseForDeletion, queue).await;
+    }
+    let seen = server.host().applied();
+    Box::pin(closed_queues::fence_and_release(server, local, 7)).await;
+    let changes = &local.handle.objects().changes;
+    let fences = changes
+        .iter()
+        .filter(|(key, _)| ["QUEUE(A)", "QUEUE(B)"].contains(&key.to_string().as_str()));
+    assert_eq!(BTreeSet::from_iter(fences.map(|(_, it)| it.index)).len(), 1);
+    for queue in ["A", "B"] {
+        assert!(is_open(&rig, queue).await);
+        let call = PlanCall {
+            server,
+            local,
+            commands: &[format!("DELETE QLOCAL({queue})")],
+            who: "rig",
+            asker: None,
+            seen: Some(seen),
+        };
+        let late = call.apply(&CancellationToken::new()).await;
+        assert!(
+            matches!(late, Err(Failure::Refused(it)) if it[0].1.reason == ReasonCode::CHANGED_MEANWHILE)
+        );
+    }
+    rig.stop().await;
+}
