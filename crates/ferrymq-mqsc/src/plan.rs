@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_objects::{
     AttributeValue, Attributes, Authority, AuthorityChange, AuthorityObject, ChannelRuleType,
-    DeleteKind, KeptKind, ObjectKind, QueueManager, RuleChange, UNICLUS,
+    CommandError, DeleteKind, KeptKind, ObjectKind, QueueManager, RuleChange, UNICLUS,
 };
 use ferrymq_types::QueueName;
 
@@ -141,7 +141,18 @@ pub fn propose(before: &Rehearsal, script: &[ScriptCommand], prune: bool) -> Pro
                     proposal
                         .wrong
                         .push(at(command.line, answer.lines.join(" ")));
-                } else if let Err(error) = after.make_true(&statement) {
+                } else if let Err(error) = after.make_true(&statement)
+                    && !matches!(
+                        (&statement, &error),
+                        (
+                            Statement::Delete {
+                                ignore_state: true,
+                                ..
+                            },
+                            CommandError::NotFound { .. }
+                        )
+                    )
+                {
                     let remark = at(command.line, error.message().text);
                     proposal.wrong.push(remark);
                 }

@@ -216,6 +216,17 @@ fn regression_a_file_that_leaves_a_uniform_cluster_does_so_first() {
 }
 
 #[test]
+fn regression_a_deletion_with_ignstate_can_be_applied_again() {
+    let wrong = |text| {
+        propose(&queue_manager(NOW), &read_script(text), false)
+            .wrong
+            .len()
+    };
+    assert_eq!(wrong("DELETE QLOCAL(GONE) IGNSTATE(YES)"), 0);
+    assert_eq!(wrong("DELETE QLOCAL(GONE)"), 1);
+}
+
+#[test]
 fn queues_for_what_failed_go_behind_the_policies_that_name_them() {
     let before = queue_manager(
         "DEFINE QLOCAL(A)\nDEFINE QLOCAL(DLQ.A) USAGE(DLQ)\nDEFINE REDELIVERY('>') DLQMODE(INDIVIDUAL)",
