@@ -577,7 +577,7 @@ async fn yield_when_stalled(inner: Arc<Inner>) {
         } else if now - progress_at >= STALL_MAX {
             tracing::warn!(
                 id = "FMQ9515W",
-                "this node has stored no change of the definitions for {STALL_MAX:?}, and lets another lead if there is one; check its disk"
+                "this node has stored no change of the definitions for {STALL_MAX:?}, and lets another lead if there is one; check its disk, unless `config apply` is running a large plan"
             );
             progress_at = now;
             // If the other disks hang too, a handover gains nothing.

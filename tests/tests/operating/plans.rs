@@ -69,6 +69,10 @@ fn regression_one_refused_command_stops_the_whole_file_and_its_dry_run() {
             "there is no node \"a\"",
         ),
         ("ALTER QLOCAL(FULL) USAGE(XMITQ)", "AMQ8143E"),
+        (
+            "DELETE QLOCAL(FULL)\nDEFINE QALIAS(FULL) TARGET(A)",
+            "already exists",
+        ),
         ("DELETE TOPIC(T)", "FMQ9726E"),
         (
             "DEFINE SUB(TAKEN) TOPICSTR('t') DEST(FULL)",
@@ -199,6 +203,11 @@ fn until_an_upgrade_is_confirmed_changes_are_made_one_by_one_and_undone() {
             .1
     };
     assert_has(&apply("DEFINE QLOCAL(N1)\nDEFINE QLOCAL(N2)"), "one by one");
+    let file = home.file("file", "DEFINE QLOCAL(N3)\nDEFINE QLOCAL(N4)");
+    assert_has(
+        &node.check(&["config", "apply", &file, "--dry-run"], 0).1,
+        "one by one",
+    );
     node.check(&["cluster", "upgrade", "--confirm"], 0);
     assert_eq!(
         apply("DEFINE QLOCAL(N1)\nDEFINE QLOCAL(N3)\nDEFINE QLOCAL(N4)"),

@@ -199,7 +199,6 @@ impl Others {
         index: u64,
         step: ChangeStep,
     ) -> Result<(), ReasonCode> {
-        let host = self.server.host();
         let request = PrepareChangeRequest {
             queue_manager: name.to_string(),
             step: step.into(),
@@ -212,8 +211,11 @@ impl Others {
             let Some(node) = self.server.replication().other_node_of(name).await else {
                 return Some(run_step(&self.server, name, &request).await);
             };
-            let (mut client, request) = connect(host, node, request).await?;
-            let reason = client.prepare_change(request).await.ok()?.get_ref().reason;
+            let prepare = |mut client: UniformMemberClient<Channel>, request| async move {
+                client.prepare_change(request).await
+            };
+            let replication = self.server.replication();
+            let reason = replication.call_node(node, request, prepare).await?.reason;
             Some(if reason == 0 {
                 Ok(())
             } else {

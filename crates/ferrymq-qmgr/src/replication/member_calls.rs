@@ -9,7 +9,8 @@ use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use prost::Message;
 use tokio::time::timeout;
-use tonic::Extensions;
+use tonic::transport::Channel;
+use tonic::{Extensions, Request, Response, Status};
 
 use super::Replication;
 use crate::engine_thread::handle::unexpected;
@@ -29,6 +30,8 @@ pub(crate) trait MemberCall: Message + Default {
     const TIMEOUT: Duration = Duration::from_secs(15);
     type Reply: Message + Default;
 }
+
+type MemberClient = UniformMemberClient<Channel>;
 
 type Answered = Result<Bytes, Failure>;
 
@@ -121,29 +124,13 @@ impl Replication {
         member: &QueueManagerName,
         request: AskMemberRequest,
     ) -> Option<Answered> {
-        let host = self.host();
         let Some(node) = self.other_node_of(member).await else {
             let answer = self.answer_call.get()?(request);
             return Some(answer.await);
         };
-        let mut is_first = true;
-        let response = loop {
-            let link = self.member_links.link(node);
-            let may_be_stale = is_first && link.is_reused();
-            let headers = host.metadata().peer_headers(node).ok()?;
-            let channel = link.channel(host.metadata()).await?;
-            let request = tonic::Request::from_parts(headers, Extensions::new(), request.clone());
-            let mut client =
-                UniformMemberClient::new(channel).max_decoding_message_size(MEMBER_CALL_BYTES_MAX);
-            match client.ask_member(request).await {
-                Ok(response) => {
-                    link.answered();
-                    break response.into_inner();
-                }
-                Err(_) if may_be_stale => is_first = false,
-                Err(_) => return None,
-            }
-        };
+        let ask =
+            |mut client: MemberClient, request| async move { client.ask_member(request).await };
+        let response = self.call_node(node, request, ask).await?;
         Some(match response.reason {
             0 => Ok(response.body),
             reason => Err(Failure {
@@ -151,6 +138,33 @@ impl Replication {
                 object: response.detail,
             }),
         })
+    }
+
+    /// Calls another node on a shared connection. The call must be safe to repeat: it is sent again if that turns out to be broken.
+    pub(crate) async fn call_node<T: Clone, R, F: Future<Output = Result<Response<R>, Status>>>(
+        &self,
+        node: u64,
+        message: T,
+        call: impl Fn(MemberClient, Request<T>) -> F,
+    ) -> Option<R> {
+        let (metadata, mut is_first) = (self.host().metadata(), true);
+        loop {
+            let link = self.member_links.link(node);
+            let may_be_stale = is_first && link.is_reused();
+            let headers = metadata.peer_headers(node).ok()?;
+            let channel = link.channel(metadata).await?;
+            let request = Request::from_parts(headers, Extensions::new(), message.clone());
+            let client =
+                UniformMemberClient::new(channel).max_decoding_message_size(MEMBER_CALL_BYTES_MAX);
+            match call(client, request).await {
+                Ok(response) => {
+                    link.answered();
+                    return Some(response.into_inner());
+                }
+                Err(_) if may_be_stale => is_first = false,
+                Err(_) => return None,
+            }
+        }
     }
 
     /// The node on which a queue manager is active. `None` if that is this node, or none.

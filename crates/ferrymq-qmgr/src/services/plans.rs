@@ -136,7 +136,8 @@ impl PlansService {
                     .into_inner());
             }
         };
-        self.current_version().await?;
+        let is_stepwise =
+            self.current_version().await? < Command::VERSION_OF_PLANS && plan.total > 1;
         let call = PlanCall {
             server: &self.0.server,
             local: &local,
@@ -145,7 +146,14 @@ impl PlansService {
             asker: None,
             seen: plan.seen,
         };
-        response(plan.total, call.check().await.map(|()| Vec::new()))
+        let warning = is_stepwise.then(|| OperatorMessage {
+            id: "FMQ8310W",
+            text: "Until all nodes run this release and an upgrade is confirmed, these changes would be made one by one.".to_owned(),
+        });
+        response(
+            plan.total,
+            call.check().await.map(|()| Vec::from_iter(warning)),
+        )
     }
 
     async fn run(

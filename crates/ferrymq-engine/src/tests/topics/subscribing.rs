@@ -325,10 +325,11 @@ fn managed_queues_have_their_own_limit() {
     });
     b.subscribe(durable("one", "news"));
     b.subscribe(durable("two", "news"));
+    b.world.engine.limit_managed_queues(5);
+    let catalog = b.world.engine.catalog();
+    assert_eq!(catalog.dynamic_room(crate::topics::DURABLE_QUEUES), 3);
     b.world.crash();
     b.world.engine.limit_managed_queues(3);
-    let catalog = b.world.engine.catalog();
-    assert_eq!(catalog.dynamic_room(crate::topics::DURABLE_QUEUES), 1);
     let third = b.subscribe(durable("three", "news"));
     assert_eq!(
         b.subscribe_as(C1, to("news")),

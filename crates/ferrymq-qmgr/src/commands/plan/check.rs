@@ -120,6 +120,7 @@ pub(super) async fn run(
         // Most commands wait for nothing, and a node may have only one network thread.
         tokio::task::yield_now().await;
     }
+    refusals.extend(Box::pin(check.needs.queues.refusals(&check.executor)).await);
     let prepared = Box::pin(check.subscriptions(is_dry_run || !refusals.is_empty())).await;
     let prepared = prepared.map_err(|refusal| refusals.push(refusal));
     let checked = Checked {
@@ -320,9 +321,10 @@ impl Check<'_> {
             (None, _) => return Ok(()),
         };
         let others = others(queue.as_str());
-        executor.check_idle(&queue, &others).await?;
         let deletes = matches!(action, Action::Delete { .. } | Action::DeleteAlone { .. });
         if deletes && objects.fails_to(&queue).is_some() {
+            // Messages come first: `--prune` leaves such a queue, and goes on.
+            executor.check_idle(&queue, &others).await?;
             return Err(Answer::failed(ReasonCode::OBJECT_IN_USE, queue.as_str()).into());
         }
         self.needs.queues.add(position, queue, others);

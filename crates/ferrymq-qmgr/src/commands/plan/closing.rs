@@ -8,7 +8,7 @@ use ferrymq_mqsc::Answer;
 use ferrymq_objects::Command;
 use ferrymq_types::{QueueName, ReasonCode};
 
-use super::Failure;
+use super::{Failure, Refusals};
 use crate::commands::Executor;
 use crate::commands::closed_queues::{Holder, run_together};
 use crate::commands::in_use::ClosedQueue;
@@ -74,7 +74,7 @@ impl Executor<'_> {
     }
 }
 
-/// Queues that were found empty and unused, each with the position of a command that needs it so.
+/// Queues that must be empty and unused, each with the position of a command that needs it so.
 #[derive(Default)]
 pub(super) struct IdleQueues {
     queues: BTreeMap<QueueName, (usize, Others)>,
@@ -90,6 +90,18 @@ impl IdleQueues {
             self.queues
                 .insert(queue, (position, others.with_holder(holder)));
         }
+    }
+
+    /// Finds those that could not be closed now.
+    pub(super) async fn refusals(&self, executor: &Executor<'_>) -> Refusals {
+        let checks = self
+            .queues
+            .iter()
+            .map(|(queue, (position, others))| async move {
+                let refusal = Box::pin(executor.check_idle(queue, others)).await.err()?;
+                Some((*position, *refusal))
+            });
+        Vec::from_iter(run_together(checks.collect()).await.into_iter().flatten())
     }
 
     /// Closes all of them, or none.

@@ -39,11 +39,18 @@ pub(super) async fn run(
             })
             .collect(),
     );
-    let unchecked = Box::pin(plan.check(invocation, &connected, based_on)).await?;
+    // Other changes may rely on the deletion of a queue that stays, so the rest is checked again.
+    let unchecked = loop {
+        let refused = plan.refused();
+        let unchecked = Box::pin(plan.check(invocation, &connected, based_on)).await?;
+        plan.keep_protecting_records(&before);
+        if plan.refused() == refused || plan.0.iter().any(Step::blocks) {
+            break unchecked;
+        }
+    };
     for remark in unchecked.iter().filter(|_| dry_run) {
         invocation.output.remark(remark);
     }
-    plan.keep_protecting_records(&before);
     if invocation.output.is_text() {
         invocation
             .output
@@ -128,6 +135,10 @@ impl Plan {
             .filter(|(_, step)| step.refusal.is_none());
         open.flat_map(|(index, step)| std::iter::repeat(index).zip(step.change.statements()))
             .unzip()
+    }
+
+    fn refused(&self) -> usize {
+        self.0.iter().filter(|step| step.refusal.is_some()).count()
     }
 
     fn step(&mut self, index: Option<&usize>) -> Result<&mut Step, ClientError> {
@@ -229,7 +240,7 @@ impl Plan {
 
     fn outcome(&self, dry_run: bool) -> Result<(), Failure> {
         let all = plural(self.0.len(), "change");
-        let passed = self.0.iter().filter(|step| step.refusal.is_none()).count();
+        let passed = self.0.len() - self.refused();
         if self.0.iter().any(Step::blocks) {
             let done =
                 format!("{passed} of {all} can be applied, so the definitions stay as they were");
