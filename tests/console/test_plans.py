@@ -2,8 +2,9 @@
 
 import re
 from pathlib import Path
+from subprocess import CompletedProcess
 
-from nodes import Cluster, Queue
+from nodes import PATIENCE, QUICK, Cluster, Queue, wait_until
 
 INIT_OPTIONS = ["--uniform", "--replicas=3"]
 
@@ -13,6 +14,10 @@ def dry_run(cluster: Cluster, qmgr: str, file: Path) -> tuple[int, str]:
     options = [f"--url={cluster.url('QM1')}", f"--qmgr={qmgr}", "--dry-run"]
     result = cluster.attempt("config", "apply", str(file), *options)
     return result.returncode, result.stderr.decode()
+
+
+def on_second(nodes: Cluster, *arguments: str) -> CompletedProcess[bytes]:
+    return nodes.attempt(*arguments, f"--url={nodes.url('QM2')}", "--qmgr=QM2")
 
 
 def test_a_dry_run_asks_every_member(cluster: Cluster, tmp_path: Path) -> None:
@@ -78,6 +83,20 @@ def test_a_file_that_leaves_the_cluster_changes_no_other_member(tmp_path: Path) 
             status, error = dry_run(pair, "QM2", file)
             assert status == 3
             assert cause in error
+
+
+def test_a_member_that_restarts_during_a_deletion_strands_no_message() -> None:
+    with Cluster(3, "--uniform", election_timeout=QUICK) as nodes:
+        nodes.start()
+        nodes.mqsc("QM1", "DEFINE QLOCAL(X)")
+        wait_until(lambda: on_second(nodes, "get", "X").returncode, 4)
+        with nodes.node("QM3").frozen():
+            deletion = nodes.spawn("QM1", "mqsc", "-e", "DELETE QLOCAL(X)")
+            wait_until(lambda: b"2052" in on_second(nodes, "get", "X").stderr)
+            nodes.node("QM2").restart()
+            wait_until(lambda: on_second(nodes, "put", "X", "kept", "--persistent").returncode, 0)
+        assert deletion.wait(PATIENCE) == 10
+        assert on_second(nodes, "get", "X").stdout == b"kept"
 
 
 def test_a_portable_export_fits_another_installation(

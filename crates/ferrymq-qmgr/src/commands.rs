@@ -2,7 +2,6 @@
 
 mod channel_rules;
 mod channel_status;
-pub(crate) mod closed_queues;
 mod clusters;
 mod connections;
 mod dead_letters;

@@ -1,7 +1,8 @@
 //! The queue managers that run on this node, with their channels.
 
 pub(crate) mod announcements;
-pub(crate) mod fence;
+pub(crate) mod closed_queues;
+mod fence;
 pub(crate) mod supervisor;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,6 +23,7 @@ use crate::engine_thread::handle::QueueManagerHandle;
 use crate::home_view::HomeView;
 use crate::host::Host;
 use crate::ids;
+use closed_queues::ClosedQueues;
 
 /// How long a definition may take from the leader to the queue manager that it concerns.
 pub(crate) const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -82,6 +84,7 @@ pub(crate) struct QueueManagers {
     failed: watch::Sender<BTreeMap<QueueManagerName, String>>,
     /// Held while a queue manager is restarted.
     restarting: tokio::sync::Mutex<()>,
+    closed_queues: ClosedQueues,
 }
 
 impl QueueManagers {
@@ -92,11 +95,16 @@ impl QueueManagers {
             served: watch::Sender::new(0),
             failed: watch::Sender::default(),
             restarting: tokio::sync::Mutex::default(),
+            closed_queues: ClosedQueues::default(),
         }
     }
 
     pub(crate) fn host(&self) -> &Arc<Host> {
         &self.host
+    }
+
+    pub(crate) const fn closed_queues(&self) -> &ClosedQueues {
+        &self.closed_queues
     }
 
     /// The definitions that the running queue managers have.

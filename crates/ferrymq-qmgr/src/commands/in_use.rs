@@ -3,6 +3,7 @@
 //! Source: IBM MQ, "ALTER QLOCAL" about `USAGE`, "ALTER CHANNEL" about `XMITQ`.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use ferrymq_engine::Closing;
 use ferrymq_mqsc::Answer;
@@ -11,8 +12,8 @@ use ferrymq_proto::admin_v1::ChangeStep;
 use ferrymq_types::{ChannelName, QueueName, ReasonCode};
 
 use super::Executor;
-use super::closed_queues::{self, Closed, run_together};
 use super::members::{self, Others};
+use crate::queue_managers::closed_queues::{self, Closed, Holder, run_together};
 
 /// A queue that is closed here and on the other members that have it.
 pub(super) type ClosedQueue = (QueueName, Others);
@@ -153,7 +154,8 @@ impl Executor<'_> {
             match others.run(ChangeStep::Purge, None).await {
                 Ok(()) if here == Closed::Empty => return Ok(()),
                 Err(answer) if answer.reason != ReasonCode::Q_NOT_EMPTY => {
-                    self.release(queue, others, 0).await;
+                    self.release_here(queue, others.holder()).await;
+                    others.reopen(0).await;
                     return Err(answer);
                 }
                 // A deep queue is still being purged.
@@ -175,7 +177,13 @@ impl Executor<'_> {
         others: &Others,
     ) -> Result<Closed, Box<Answer>> {
         let (holder, who) = (others.holder(), self.who.to_owned());
-        let closed = closed_queues::close(self.server, self.local, holder, (queue, closing), who);
+        let closed = closed_queues::close(
+            self.server.queue_managers(),
+            &self.local.handle,
+            holder,
+            (queue, closing),
+            who,
+        );
         let closed = closed.await;
         if closed.is_err() {
             others.reopen(0).await;
@@ -183,11 +191,11 @@ impl Executor<'_> {
         closed.map_err(|reason| Box::new(Answer::failed(reason, queue.as_str())))
     }
 
-    async fn release(&self, queue: &QueueName, others: &Others, index: u64) {
-        let closed = self.server.closed_queues();
-        let here = closed.release(self.local, others.holder(), queue);
+    async fn release_here(&self, queue: &QueueName, holder: Holder) {
+        let closed = self.server.queue_managers().closed_queues();
+        let released = closed.release(&self.local.handle, holder, queue).await;
         // After a failure the queue manager is ending, and reopens the queue at its next start.
-        let (_, ()) = tokio::join!(here, others.reopen(index));
+        released.unwrap_or_default();
     }
 
     /// Reopens the queues of one holder that still exist. `outcome` is the index of the change, which this queue manager has, or why
@@ -205,18 +213,30 @@ impl Executor<'_> {
             closed.retain(|(queue, _)| matches!(objects.queues.get(queue), Some(Queue::Local(_))));
             let steps = closed
                 .iter()
-                .map(|(queue, others)| self.release(queue, others, index));
+                .map(|(queue, _)| self.release_here(queue, holder));
             run_together(steps.collect()).await;
-            return;
+            return release_elsewhere(&closed, index).await;
         }
-        let (server, local) = (self.server.clone(), self.local.clone());
+        let (queue_managers, handle) = (
+            self.server.queue_managers().clone(),
+            self.local.handle.clone(),
+        );
         self.server.host().tasks().spawn(async move {
-            let remaining =
-                Box::pin(closed_queues::fence_and_release(&server, &local, holder)).await;
-            let (remaining, index) = (BTreeSet::from_iter(remaining), server.host().applied());
+            let remaining = closed_queues::fence_and_release(&queue_managers, &handle, holder);
+            let remaining = BTreeSet::from_iter(Box::pin(remaining).await);
             closed.retain(|(queue, _)| remaining.contains(queue));
-            let steps = closed.iter().map(|(_, others)| others.reopen(index));
-            run_together(steps.collect()).await;
+            release_elsewhere(&closed, queue_managers.host().applied()).await;
         });
     }
+}
+
+/// A member that does not answer would make each step wait, so the rest is then left to the members' timers.
+async fn release_elsewhere(closed: &[ClosedQueue], index: u64) {
+    let has_failed = &AtomicBool::new(false);
+    let steps = closed.iter().map(|(_, others)| async move {
+        if !has_failed.load(Ordering::Relaxed) && !others.reopen(index).await {
+            has_failed.store(true, Ordering::Relaxed);
+        }
+    });
+    run_together(steps.collect()).await;
 }

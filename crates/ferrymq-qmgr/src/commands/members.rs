@@ -14,11 +14,10 @@ use tokio::time::timeout;
 use tonic::Extensions;
 use tonic::transport::Channel;
 
-use super::closed_queues::{self, Closed, Holder};
 use super::{CommandServer, Executor};
 use crate::host::Host;
-use crate::ids;
 use crate::queue_managers::LocalQueueManager;
+use crate::queue_managers::closed_queues::{self, Closed, Holder};
 use crate::schema::admin::v1::uniform_member_client::UniformMemberClient;
 use crate::schema::admin::v1::{AwaitDefinitionsRequest, ChangeStep, PrepareChangeRequest};
 
@@ -49,15 +48,25 @@ pub(crate) async fn run_step(
             if !server.queue_managers().wait_served(request.index).await {
                 return Err(ReasonCode::Q_MGR_NOT_AVAILABLE);
             }
-            let closed = server.closed_queues();
-            return closed.release(&local, request.holder, &queue()?).await;
+            let closed = server.queue_managers().closed_queues();
+            return closed
+                .release(&local.handle, request.holder, &queue()?)
+                .await;
         }
         ChangeStep::CloseForChange => Closing::Change,
         ChangeStep::CloseForDeletion => Closing::Deletion { purge: false },
         ChangeStep::Purge => Closing::Deletion { purge: true },
     };
     let (queue, who) = (queue()?, request.who.clone());
-    match closed_queues::close(server, &local, request.holder, (&queue, closing), who).await? {
+    match closed_queues::close(
+        server.queue_managers(),
+        &local.handle,
+        request.holder,
+        (&queue, closing),
+        who,
+    )
+    .await?
+    {
         Closed::Empty => Ok(()),
         Closed::Purging => Err(ReasonCode::Q_NOT_EMPTY),
     }
@@ -189,8 +198,10 @@ impl Others {
     }
 
     /// Each waits until it has the definitions up to `index`. One that does not hear of it reopens by its timer.
-    pub(super) async fn reopen(&self, index: u64) {
-        drop(self.run_at(index, ChangeStep::Reopen, None).await);
+    /// Returns whether all have answered.
+    pub(super) async fn reopen(&self, index: u64) -> bool {
+        let result = self.run_at(index, ChangeStep::Reopen, None).await;
+        !result.is_err_and(|answer| answer.reason == ReasonCode::Q_MGR_NOT_AVAILABLE)
     }
 
     async fn run_on(
@@ -253,8 +264,7 @@ impl Executor<'_> {
             names,
             object: object.to_owned(),
             who: self.who.to_owned(),
-            // Without random bytes the command is refused later, for lack of a request id.
-            holder: ids::random().map_or(0, Holder::from_be_bytes),
+            holder: closed_queues::new_holder(),
         }
     }
 

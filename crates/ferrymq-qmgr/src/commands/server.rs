@@ -6,7 +6,6 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use ferrymq_types::QueueManagerName;
 
-use super::closed_queues::ClosedQueues;
 use crate::host::Host;
 use crate::queue_managers::QueueManagers;
 use crate::replication::Replication;
@@ -40,7 +39,6 @@ pub(crate) struct CommandServer {
     security: Arc<Security>,
     replication: Arc<Replication>,
     reports: RwLock<BTreeMap<QueueManagerName, Vec<ScriptReport>>>,
-    closed_queues: ClosedQueues,
 }
 
 impl CommandServer {
@@ -49,7 +47,6 @@ impl CommandServer {
             security,
             replication,
             reports: RwLock::default(),
-            closed_queues: ClosedQueues::default(),
         }
     }
 
@@ -67,10 +64,6 @@ impl CommandServer {
 
     pub(crate) fn replication(&self) -> &Arc<Replication> {
         &self.replication
-    }
-
-    pub(super) fn closed_queues(&self) -> &ClosedQueues {
-        &self.closed_queues
     }
 
     /// The scripts that are run at the start were run.

@@ -21,7 +21,7 @@ fn empty_alter(queue: &QueueName) -> Action {
 }
 
 /// Returns the queues that still exist and may reopen; none if the queue manager ends first.
-pub(crate) async fn fence_queues(
+pub(super) async fn fence_queues(
     queue_managers: &QueueManagers,
     handle: &QueueManagerHandle,
     mut queues: Vec<QueueName>,

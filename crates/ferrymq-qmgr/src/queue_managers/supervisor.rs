@@ -9,8 +9,7 @@ use ferrymq_types::{QueueManagerId, QueueManagerName, QueueName, ReasonCode};
 use tokio::sync::oneshot;
 use tracing::{error, info, warn};
 
-use super::fence::fence_queues;
-use super::{LocalQueueManager, QueueManagers};
+use super::{LocalQueueManager, QueueManagers, closed_queues};
 use crate::channels::{ChannelInitiator, Dialer};
 use crate::engine_thread::handle::QueueManagerHandle;
 use crate::error::RunError;
@@ -57,9 +56,11 @@ pub(crate) async fn start(
     queue_managers.serve_homes(&handle, &at_start);
     let definitions = queue_managers.host().metadata().watch();
     handle.authorities().follow(definitions);
-    if !handle.is_replicated() {
+    // Elsewhere, a command or plan that deletes them may still be on its way.
+    if !handle.is_replicated() && queue_managers.host().metadata().nodes().len() <= 1 {
         reopen_queues(&handle, std::mem::take(&mut closed)).await;
     }
+    let holder = closed_queues::adopt(queue_managers, &handle, &closed).await;
     let (triggers, triggered) = tokio::sync::mpsc::unbounded_channel();
     queue_managers
         .host()
@@ -101,11 +102,10 @@ pub(crate) async fn start(
         channels.stop_receiving();
         handle.drain();
     }
-    queue_managers.host().tasks().spawn(fence_and_reopen_queues(
-        queue_managers.clone(),
-        handle.clone(),
-        closed,
-    ));
+    let (all, started) = (queue_managers.clone(), handle.clone());
+    queue_managers.host().tasks().spawn(async move {
+        Box::pin(closed_queues::fence_and_release(&all, &started, holder)).await;
+    });
     queue_managers.host().set_running(name, true);
     local.insert(
         name.clone(),
@@ -145,7 +145,7 @@ async fn reopen_queues(handle: &QueueManagerHandle, closed: Vec<QueueName>) {
     }
 }
 
-pub(crate) fn log_reopening(
+pub(super) fn log_reopening(
     handle: &QueueManagerHandle,
     queue: &QueueName,
     result: Result<(), ReasonCode>,
@@ -157,16 +157,6 @@ pub(crate) fn log_reopening(
         }
         Err(reason) => warn!(id = "FMQ9046W", %qmgr, %queue, "the queue stays closed: {reason}"),
     }
-}
-
-/// The previous active replica's `DELETE` may still be on its way.
-async fn fence_and_reopen_queues(
-    queue_managers: Arc<QueueManagers>,
-    handle: QueueManagerHandle,
-    closed: Vec<QueueName>,
-) {
-    let fenced = fence_queues(&queue_managers, &handle, closed).await;
-    reopen_queues(&handle, fenced).await;
 }
 
 /// From now on callers do not find the queue manager here.

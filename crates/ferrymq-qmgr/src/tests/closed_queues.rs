@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use ferrymq_types::ReasonCode;
 use tokio_util::sync::CancellationToken;
 
-use super::rig::{Rig, put};
+use super::rig::{Rig, get, put};
 use crate::application::Call;
 use crate::commands::plan::{Failure, PlanCall};
-use crate::commands::{self, closed_queues, members};
-use crate::queue_managers::LocalQueueManager;
+use crate::commands::{self, members};
+use crate::queue_managers::{LocalQueueManager, closed_queues};
 use crate::schema::admin::v1::{ChangeStep, PrepareChangeRequest};
 
 fn first_member(rig: &Rig) -> LocalQueueManager {
@@ -91,7 +91,12 @@ async fn the_queues_of_a_plan_in_doubt_reopen_after_one_entry_that_refuses_it() 
         step(&rig, 7, ChangeStep::CloseForDeletion, queue).await;
     }
     let seen = server.host().applied();
-    Box::pin(closed_queues::fence_and_release(server, local, 7)).await;
+    Box::pin(closed_queues::fence_and_release(
+        server.queue_managers(),
+        &local.handle,
+        7,
+    ))
+    .await;
     let changes = &local.handle.objects().changes;
     let fences = changes
         .iter()
@@ -113,4 +118,48 @@ async fn the_queues_of_a_plan_in_doubt_reopen_after_one_entry_that_refuses_it() 
         );
     }
     rig.stop().await;
+}
+
+#[tokio::test]
+async fn regression_a_plan_is_refused_if_what_it_was_checked_against_changes() {
+    let rule =
+        |address| format!("SET CHLAUTH(C) TYPE(ADDRESSMAP) ADDRESS('{address}') USERSRC(NOACCESS)");
+    let subscribe = "DEFINE SUB(LATE) TOPICOBJ(T) DESTCLAS(MANAGED)";
+    for (meanwhile, cause) in [
+        (subscribe, "subscriptions"),
+        ("ALTER QMGR UNICLUS('')", "members"),
+    ] {
+        let rig = Rig::uniform("DEFINE TOPIC(T) TOPICSTR('t')\nDEFINE QLOCAL(A)").await;
+        let (server, local) = (rig.server(), &first_member(&rig));
+        let call = PlanCall {
+            server,
+            local,
+            commands: &[
+                "DELETE TOPIC(T)".to_owned(),
+                "DELETE QLOCAL(A)".to_owned(),
+                rule("192.0.2.1"),
+            ],
+            who: "rig",
+            asker: None,
+            seen: None,
+        };
+        // The plan waits for this lock once it has closed its queue.
+        let turn = server.security().rule_changes().await;
+        let interfere = async {
+            let caller = rig.connect_to("QM1", "ALICE").await.unwrap();
+            while caller.get(get("A"), || false).await.is_ok() {
+                tokio::task::yield_now().await;
+            }
+            let other = server.queue_managers().all_local().remove(2);
+            let answer =
+                Box::pin(commands::run(server, &other, meanwhile, "rig", None, None)).await;
+            assert!(answer.is_done(), "{answer:?}");
+            drop(turn);
+        };
+        let abandoned = CancellationToken::new();
+        let (result, ()) = tokio::join!(call.apply(&abandoned), Box::pin(interfere));
+        assert!(matches!(result, Err(Failure::Refused(it)) if it[0].1.lines[0].contains(cause)));
+        assert!(is_open(&rig, "A").await);
+        rig.stop().await;
+    }
 }

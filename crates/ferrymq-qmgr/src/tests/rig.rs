@@ -111,7 +111,7 @@ impl Rig {
         self.connect_to("", channel).await
     }
 
-    async fn connect_to(&self, name: &str, channel: &str) -> Result<Caller, CallError> {
+    pub(super) async fn connect_to(&self, name: &str, channel: &str) -> Result<Caller, CallError> {
         // Each is a connection of its own.
         let port = self.last_port.fetch_add(1, Ordering::Relaxed) + 1;
         let address = ([127, 0, 0, 1], port).into();

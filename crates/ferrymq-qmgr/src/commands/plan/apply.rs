@@ -2,7 +2,7 @@
 
 use ferrymq_metadata::{Plan, ProposeError};
 use ferrymq_mqsc::{Answer, without_secrets};
-use ferrymq_objects::{Definitions, OperatorMessage};
+use ferrymq_objects::OperatorMessage;
 use ferrymq_types::ReasonCode;
 use tokio::sync::MutexGuard;
 use tokio_util::sync::CancellationToken;
@@ -83,23 +83,24 @@ async fn check_last<'a>(
         let text = "the queue manager has moved to another node; repeat the command";
         return Err(Failure::whole(ReasonCode::Q_MGR_NOT_AVAILABLE, text));
     }
-    let Some(position) = checked.needs.channel_rule else {
-        return Ok(None);
-    };
-    let turn = call.server.security().rule_changes().await;
-    let rules = |all: &Definitions| {
-        let own = all.queue_managers.get(call.local.handle.name());
-        own.map(|it| it.channel_rules.clone())
-    };
-    if rules(&call.executor().definitions()) == rules(&checked.before) {
-        return Ok(Some(turn));
+    let mut turn = None;
+    if checked.needs.sets_channel_rules {
+        turn = Some(call.server.security().rule_changes().await);
     }
+    let Some(what) = checked.outdated_by(call.local.handle.name(), &call.executor().definitions())
+    else {
+        return Ok(turn);
+    };
     let message = OperatorMessage {
         id: "FMQ8051E",
-        text: "The CHLAUTH records were changed while the plan was checked. Repeat the command if it still applies.".to_owned(),
+        text: format!(
+            "The {what} were changed while the plan was checked. Repeat the command if it still applies."
+        ),
     };
-    let refusal = Answer::message(&message, ReasonCode::CHANGED_MEANWHILE);
-    Err(Failure::at(position, refusal))
+    Err(Failure::at(
+        0,
+        Answer::message(&message, ReasonCode::CHANGED_MEANWHILE),
+    ))
 }
 
 /// Returns the index of the plan, once the queue manager has it.

@@ -10,7 +10,7 @@ use ferrymq_objects::{
     Action, Applied, CommandError, DefinitionKey, Definitions, DeleteKind, KeptKind, KeptName,
     ObjectKind, QueueManager, RETAINED_QUEUE,
 };
-use ferrymq_types::{QueueName, ReasonCode};
+use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
 
 use super::closing::IdleQueues;
 use super::late::{LateCheck, LateChecks};
@@ -26,12 +26,50 @@ pub(super) struct Checked {
     /// `None` if it changes no definition.
     pub(super) entry: Result<Option<Plan>, ProposeError>,
     pub(super) needs: Needs,
-    pub(super) before: Arc<Definitions>,
+    before: Arc<Definitions>,
     pub(super) after: Definitions,
     _subscriptions: Prepared,
 }
 
 impl Checked {
+    /// What the checks relied on and is different in `now`. The entry itself only protects the definitions that it overwrites.
+    pub(super) fn outdated_by(
+        &self,
+        me: &QueueManagerName,
+        now: &Definitions,
+    ) -> Option<&'static str> {
+        let cluster_of =
+            |all: &Definitions| all.queue_managers.get(me)?.attributes.uniform_cluster();
+        let clusters = [cluster_of(&self.before), cluster_of(&self.after)];
+        let reached = |all: &Definitions| {
+            let mut found = all.queue_managers.clone();
+            found.retain(|name, it| {
+                let cluster = it.attributes.uniform_cluster();
+                name == me || (cluster.is_some() && clusters.contains(&cluster))
+            });
+            found
+        };
+        let (old, new) = (reached(&self.before), reached(now));
+        let differs = |is_same: fn(&QueueManager, &QueueManager) -> bool| {
+            old.values()
+                .zip(new.values())
+                .any(|(old, new)| !is_same(old, new))
+        };
+        if !old.keys().eq(new.keys()) || cluster_of(now) != cluster_of(&self.before) {
+            Some("members of the uniform cluster")
+        } else if self.needs.late.may_end_subscriptions()
+            && differs(|old, new| old.kept == new.kept)
+        {
+            Some("subscriptions or topics")
+        } else if self.needs.sets_channel_rules
+            && differs(|old, new| old.channel_rules == new.channel_rules)
+        {
+            Some("CHLAUTH records")
+        } else {
+            None
+        }
+    }
+
     pub(super) async fn late_refusals(&self, call: &PlanCall<'_>) -> Refusals {
         let (executor, change) = (call.executor(), (&*self.before, &self.after));
         self.needs
@@ -48,8 +86,7 @@ pub(super) struct Needs {
     pub(super) positions: Vec<usize>,
     pub(super) queues: IdleQueues,
     pub(super) late: LateChecks,
-    /// The position of the first `SET CHLAUTH`.
-    pub(super) channel_rule: Option<usize>,
+    pub(super) sets_channel_rules: bool,
     pub(super) new_subscriptions: Vec<Applied>,
     pub(super) sets_uniform_cluster: bool,
     pub(super) for_dead_letters: Vec<Action>,
@@ -64,9 +101,7 @@ impl Needs {
             self.late.add_new_queue(position, name);
         }
         match action.key() {
-            Some(DefinitionKey::ChannelRules(_)) => {
-                self.channel_rule.get_or_insert(position);
-            }
+            Some(DefinitionKey::ChannelRules(_)) => self.sets_channel_rules = true,
             Some(DefinitionKey::Object(_, name)) if managed_queues::may_delete(&action) => {
                 self.late.add_ending(position, name);
             }

@@ -10,10 +10,10 @@ use ferrymq_types::{QueueName, ReasonCode};
 
 use super::{Failure, Refusals};
 use crate::commands::Executor;
-use crate::commands::closed_queues::{Holder, run_together};
 use crate::commands::in_use::ClosedQueue;
 use crate::commands::members::{self, Others};
 use crate::engine_thread::handle::{QueueManagerHandle, unexpected};
+use crate::queue_managers::closed_queues::{Holder, run_together};
 use crate::replication::MemberCall;
 
 /// Fails with 2055 if the queue has messages, or else with 2042 if it is open.
@@ -94,11 +94,19 @@ impl IdleQueues {
 
     /// Finds those that could not be closed now.
     pub(super) async fn refusals(&self, executor: &Executor<'_>) -> Refusals {
+        let is_member_down = &AtomicBool::new(false);
         let checks = self
             .queues
             .iter()
             .map(|(queue, (position, others))| async move {
+                if is_member_down.load(Ordering::Relaxed) {
+                    return None;
+                }
                 let refusal = Box::pin(executor.check_idle(queue, others)).await.err()?;
+                is_member_down.fetch_or(
+                    refusal.reason == ReasonCode::Q_MGR_NOT_AVAILABLE,
+                    Ordering::Relaxed,
+                );
                 Some((*position, *refusal))
             });
         Vec::from_iter(run_together(checks.collect()).await.into_iter().flatten())

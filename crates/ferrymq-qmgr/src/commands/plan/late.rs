@@ -9,8 +9,8 @@ use ferrymq_types::QueueName;
 
 use super::Refusals;
 use crate::commands::Executor;
-use crate::commands::closed_queues::run_together;
 use crate::commands::members::Others;
+use crate::queue_managers::closed_queues::run_together;
 
 pub(super) enum LateCheck {
     ChannelUnused(String, Others),

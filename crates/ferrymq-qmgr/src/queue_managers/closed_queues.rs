@@ -14,10 +14,10 @@ use tokio::sync::Mutex;
 use tokio::time::sleep;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::CommandServer;
-use crate::engine_thread::handle::stopping;
-use crate::queue_managers::fence::fence_queues;
-use crate::queue_managers::{LocalQueueManager, supervisor};
+use super::fence::fence_queues;
+use super::{QueueManagers, supervisor};
+use crate::engine_thread::handle::{QueueManagerHandle, stopping};
+use crate::ids;
 
 /// A purge that takes longer is reported as 2055 and continues. The caller asks again, which also keeps the queue closed.
 const PURGE_WAIT: Duration = Duration::from_secs(5);
@@ -32,7 +32,7 @@ const AT_ONCE: usize = 64;
 pub(crate) type Holder = u64;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Closed {
+pub(crate) enum Closed {
     Empty,
     Purging,
 }
@@ -41,64 +41,69 @@ pub(super) enum Closed {
 struct Hold {
     /// With their ids, because a name can be deleted and defined again.
     queues: BTreeMap<QueueName, Option<ObjectId>>,
-    /// A queue manager that starts reopens its queues by itself.
+    /// A queue manager that starts again has a new holder for its closed queues.
     ended: CancellationToken,
     _timer: DropGuard,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct ClosedQueues(Mutex<BTreeMap<QueueManagerName, BTreeMap<Holder, Hold>>>);
+pub(crate) struct ClosedQueues(Mutex<BTreeMap<QueueManagerName, BTreeMap<Holder, Hold>>>);
 
-fn id_of(local: &LocalQueueManager, queue: &QueueName) -> Option<ObjectId> {
-    let objects = local.handle.objects();
+fn id_of(handle: &QueueManagerHandle, queue: &QueueName) -> Option<ObjectId> {
+    let objects = handle.objects();
     objects.queues.get(queue).map(|it| it.base().id)
 }
 
 impl ClosedQueues {
     async fn hold(
         &self,
-        local: &LocalQueueManager,
+        handle: &QueueManagerHandle,
         holder: Holder,
         queue: &QueueName,
         timer: DropGuard,
     ) {
         let mut all = self.0.lock().await;
-        let holds = all.entry(local.handle.name().clone()).or_default();
+        let holds = all.entry(handle.name().clone()).or_default();
         let mut queues = holds
             .remove(&holder)
             .map(|it| it.queues)
             .unwrap_or_default();
-        queues.insert(queue.clone(), id_of(local, queue));
+        queues.insert(queue.clone(), id_of(handle, queue));
         let hold = Hold {
             queues,
-            ended: local.handle.ended(),
+            ended: handle.ended(),
             _timer: timer,
         };
         holds.insert(holder, hold);
     }
 
     /// Reopens the queue, unless another holder keeps it closed.
-    pub(super) async fn release(
+    pub(crate) async fn release(
         &self,
-        local: &LocalQueueManager,
+        handle: &QueueManagerHandle,
         holder: Holder,
         queue: &QueueName,
     ) -> Result<(), ReasonCode> {
         // The engine must have the request before that of a later holder.
         let mut all = self.0.lock().await;
-        let holds = all.entry(local.handle.name().clone()).or_default();
+        let holds = all.entry(handle.name().clone()).or_default();
+        holds.retain(|_, it| !it.queues.is_empty() && !it.ended.is_cancelled());
+        let (id, connection) = (id_of(handle, queue), handle.connect());
+        let keeps =
+            |(other, it): (&Holder, &Hold)| *other != holder && it.queues.get(queue) == Some(&id);
+        let mut started = None;
+        if !holds.iter().any(keeps) {
+            let queue = queue.clone();
+            started = Some(connection.start(Request::ReopenQueue { queue }).await);
+        }
+        // Only now: if this call is cancelled earlier, the holder's timer reopens the queue.
         if let Some(own) = holds.get_mut(&holder) {
             own.queues.remove(queue);
         }
-        holds.retain(|_, it| !it.queues.is_empty() && !it.ended.is_cancelled());
-        let id = id_of(local, queue);
-        if holds.values().any(|it| it.queues.get(queue) == Some(&id)) {
-            return Ok(());
-        }
-        let (connection, queue) = (local.handle.connect(), queue.clone());
-        let started = connection.start(Request::ReopenQueue { queue }).await;
         drop(all);
-        let (asked, answer) = started.map_err(|it| it.reason)?;
+        let Some((asked, answer)) = started.transpose().map_err(|it| it.reason)? else {
+            return Ok(());
+        };
         let reply = answer.await.map_err(|_| stopping().reason);
         asked.answered();
         reply?.map(drop).map_err(|it| it.reason)
@@ -107,12 +112,12 @@ impl ClosedQueues {
     /// Forgets the holder's queues that are not to be kept, and returns the others.
     async fn retain(
         &self,
-        local: &LocalQueueManager,
+        handle: &QueueManagerHandle,
         holder: Holder,
         keeps: impl Fn(&QueueName, Option<ObjectId>) -> bool,
     ) -> Vec<QueueName> {
         let mut all = self.0.lock().await;
-        let holds = all.entry(local.handle.name().clone()).or_default();
+        let holds = all.entry(handle.name().clone()).or_default();
         let Some(own) = holds.get_mut(&holder) else {
             return Vec::new();
         };
@@ -125,27 +130,49 @@ impl ClosedQueues {
     }
 }
 
+/// Without random bytes a command is refused later, for lack of a request id.
+pub(crate) fn new_holder() -> Holder {
+    ids::random().map_or(0, Holder::from_be_bytes)
+}
+
+/// Gives a holder to the queues that were closed when a queue manager last ran.
+pub(super) async fn adopt(
+    queue_managers: &Arc<QueueManagers>,
+    handle: &QueueManagerHandle,
+    queues: &[QueueName],
+) -> Holder {
+    let (all, holder) = (queue_managers.closed_queues(), new_holder());
+    for queue in queues {
+        let timer = start_timer(queue_managers, handle, holder);
+        all.hold(handle, holder, queue, timer).await;
+    }
+    holder
+}
+
 /// Closes a queue for a holder, and waits for its purge up to [`PURGE_WAIT`].
-pub(super) async fn close(
-    server: &Arc<CommandServer>,
-    local: &LocalQueueManager,
+pub(crate) async fn close(
+    queue_managers: &Arc<QueueManagers>,
+    handle: &QueueManagerHandle,
     holder: Holder,
     (queue, closing): (&QueueName, Closing),
     who: String,
 ) -> Result<Closed, ReasonCode> {
     // First, because the caller may be gone before the engine answers.
-    let (all, timer) = (server.closed_queues(), start_timer(server, local, holder));
-    all.hold(local, holder, queue, timer).await;
-    let closed = close_in_engine(local, queue.clone(), closing, who).await;
+    let (all, timer) = (
+        queue_managers.closed_queues(),
+        start_timer(queue_managers, handle, holder),
+    );
+    all.hold(handle, holder, queue, timer).await;
+    let closed = close_in_engine(handle, queue.clone(), closing, who).await;
     if closed.is_err() {
         // An earlier holder may have left meanwhile. The first failure is the one to report.
-        all.release(local, holder, queue).await.unwrap_or_default();
+        all.release(handle, holder, queue).await.unwrap_or_default();
     }
     closed
 }
 
 async fn close_in_engine(
-    local: &LocalQueueManager,
+    handle: &QueueManagerHandle,
     queue: QueueName,
     closing: Closing,
     who: String,
@@ -155,13 +182,13 @@ async fn close_in_engine(
         closing,
         who,
     };
-    let connection = local.handle.connect();
+    let connection = handle.connect();
     let (asked, mut answer) = connection.start(close).await.map_err(|it| it.reason)?;
     let purges = matches!(closing, Closing::Deletion { purge: true });
     let long_purge = async {
         sleep(PURGE_WAIT).await;
         // A slow engine may yet refuse, and then no other member may purge.
-        local.handle.await_earlier_jobs().await
+        handle.await_earlier_jobs().await
     };
     let reply = tokio::select! {
         biased;
@@ -177,19 +204,19 @@ async fn close_in_engine(
 }
 
 fn start_timer(
-    server: &Arc<CommandServer>,
-    local: &LocalQueueManager,
+    queue_managers: &Arc<QueueManagers>,
+    handle: &QueueManagerHandle,
     holder: Holder,
 ) -> DropGuard {
-    let timer = server.host().shutdown().child_token();
-    let (owner, local, running) = (server.clone(), local.clone(), timer.clone());
-    server.host().tasks().spawn(async move {
+    let timer = queue_managers.host().shutdown().child_token();
+    let (owner, handle, running) = (queue_managers.clone(), handle.clone(), timer.clone());
+    queue_managers.host().tasks().spawn(async move {
         if running
             .run_until_cancelled(sleep(CLOSED_MAX))
             .await
             .is_some()
         {
-            Box::pin(fence_and_release(&owner, &local, holder)).await;
+            Box::pin(fence_and_release(&owner, &handle, holder)).await;
         }
     });
     timer.drop_guard()
@@ -197,24 +224,24 @@ fn start_timer(
 
 /// Releases all queues of a holder once its command is applied or can no longer be. Returns those that still exist.
 pub(crate) async fn fence_and_release(
-    server: &CommandServer,
-    local: &LocalQueueManager,
+    queue_managers: &QueueManagers,
+    handle: &QueueManagerHandle,
     holder: Holder,
 ) -> Vec<QueueName> {
-    let (all, handle) = (server.closed_queues(), &local.handle);
-    let exists = |queue: &_, id| !handle.ended().is_cancelled() && id_of(local, queue) == id;
-    let closed = all.retain(local, holder, exists).await;
-    let fenced = fence_queues(server.queue_managers(), handle, closed).await;
+    let all = queue_managers.closed_queues();
+    let exists = |queue: &_, id| !handle.ended().is_cancelled() && id_of(handle, queue) == id;
+    let closed = all.retain(handle, holder, exists).await;
+    let fenced = fence_queues(queue_managers, handle, closed).await;
     let steps = fenced.iter().map(|queue| async move {
-        supervisor::log_reopening(handle, queue, all.release(local, holder, queue).await);
+        supervisor::log_reopening(handle, queue, all.release(handle, holder, queue).await);
     });
     run_together(steps.collect()).await;
-    all.retain(local, holder, exists).await;
+    all.retain(handle, holder, exists).await;
     fenced
 }
 
 /// The results are in the order of their completion.
-pub(super) async fn run_together<F: Future>(steps: Vec<F>) -> Vec<F::Output> {
+pub(crate) async fn run_together<F: Future>(steps: Vec<F>) -> Vec<F::Output> {
     let running = futures::stream::iter(steps).buffer_unordered(AT_ONCE);
     running.collect().await
 }
