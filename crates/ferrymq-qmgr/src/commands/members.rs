@@ -2,6 +2,7 @@
 //! empty or a channel is in use.
 
 use std::collections::BTreeSet;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -39,6 +40,11 @@ pub(crate) async fn run_step(
     let local = server.queue_managers().local(name);
     let local = local.ok_or(ReasonCode::Q_MGR_NOT_AVAILABLE)?;
     let queue = || QueueName::new(&request.object).map_err(|_| ReasonCode::UNKNOWN_OBJECT_NAME);
+    let holder = match request.holder {
+        // A node of release 0.2.0 sends none. Each of its queues needs its own timer.
+        0 => BuildHasherDefault::<DefaultHasher>::new().hash_one(&request.object),
+        holder => holder,
+    };
     let closing = match request.step() {
         ChangeStep::Unspecified => return Err(ReasonCode::UNEXPECTED_ERROR),
         ChangeStep::CheckUnused => return check_unused(&local, &request.object).await,
@@ -49,9 +55,7 @@ pub(crate) async fn run_step(
                 return Err(ReasonCode::Q_MGR_NOT_AVAILABLE);
             }
             let closed = server.queue_managers().closed_queues();
-            return closed
-                .release(&local.handle, request.holder, &queue()?)
-                .await;
+            return closed.release(&local.handle, holder, &queue()?).await;
         }
         ChangeStep::CloseForChange => Closing::Change,
         ChangeStep::CloseForDeletion => Closing::Deletion { purge: false },
@@ -61,7 +65,7 @@ pub(crate) async fn run_step(
     match closed_queues::close(
         server.queue_managers(),
         &local.handle,
-        request.holder,
+        holder,
         (&queue, closing),
         who,
     )

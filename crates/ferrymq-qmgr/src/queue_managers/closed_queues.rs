@@ -28,7 +28,7 @@ const CLOSED_MAX: Duration = Duration::from_secs(60);
 /// So many requests share a write to the journal.
 const AT_ONCE: usize = 64;
 
-/// The random number of a command or plan. Nodes of release 0.2.0 all send 0.
+/// The random number of a command or plan.
 pub(crate) type Holder = u64;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
