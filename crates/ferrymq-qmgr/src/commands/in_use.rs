@@ -3,7 +3,7 @@
 //! Source: IBM MQ, "ALTER QLOCAL" about `USAGE`, "ALTER CHANNEL" about `XMITQ`.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Mutex;
 
 use ferrymq_engine::Closing;
 use ferrymq_mqsc::Answer;
@@ -230,13 +230,11 @@ impl Executor<'_> {
     }
 }
 
-/// A member that does not answer would make each step wait, so the rest is then left to the members' timers.
+/// A member that does not answer would make each step wait, so its other queues are left to its timer.
 async fn release_elsewhere(closed: &[ClosedQueue], index: u64) {
-    let has_failed = &AtomicBool::new(false);
-    let steps = closed.iter().map(|(_, others)| async move {
-        if !has_failed.load(Ordering::Relaxed) && !others.reopen(index).await {
-            has_failed.store(true, Ordering::Relaxed);
-        }
-    });
+    let silent = Mutex::default();
+    let steps = closed
+        .iter()
+        .map(|(_, others)| others.reopen_except(index, &silent));
     run_together(steps.collect()).await;
 }

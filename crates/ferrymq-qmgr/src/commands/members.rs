@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use ferrymq_engine::{Closing, Reply, Request};
@@ -162,19 +162,10 @@ impl Others {
         step: ChangeStep,
         tolerated: Option<ReasonCode>,
     ) -> Result<(), Box<Answer>> {
-        self.run_at(0, step, tolerated).await
-    }
-
-    async fn run_at(
-        &self,
-        index: u64,
-        step: ChangeStep,
-        tolerated: Option<ReasonCode>,
-    ) -> Result<(), Box<Answer>> {
         let steps: Vec<_> = self
             .names
             .iter()
-            .map(|it| self.run_on(it, index, step))
+            .map(|it| self.run_on(it, 0, step))
             .collect();
         let results = futures::stream::iter(steps).buffered(ASKED_AT_ONCE);
         let results: Vec<_> = results.collect().await;
@@ -202,10 +193,32 @@ impl Others {
     }
 
     /// Each waits until it has the definitions up to `index`. One that does not hear of it reopens by its timer.
-    /// Returns whether all have answered.
-    pub(super) async fn reopen(&self, index: u64) -> bool {
-        let result = self.run_at(index, ChangeStep::Reopen, None).await;
-        !result.is_err_and(|answer| answer.reason == ReasonCode::Q_MGR_NOT_AVAILABLE)
+    pub(super) async fn reopen(&self, index: u64) {
+        self.reopen_except(index, &Mutex::default()).await;
+    }
+
+    /// Skips the `silent` members, and adds those that do not answer now.
+    pub(super) async fn reopen_except(
+        &self,
+        index: u64,
+        silent: &Mutex<BTreeSet<QueueManagerName>>,
+    ) {
+        let silent = || silent.lock().unwrap_or_else(PoisonError::into_inner);
+        let asked = Vec::from_iter(self.names.iter().filter(|it| !silent().contains(*it)));
+        let steps = Vec::from_iter(
+            asked
+                .iter()
+                .map(|it| self.run_on(it, index, ChangeStep::Reopen)),
+        );
+        let results: Vec<_> = futures::stream::iter(steps)
+            .buffered(ASKED_AT_ONCE)
+            .collect()
+            .await;
+        for (name, result) in asked.into_iter().zip(results) {
+            if result == Err(ReasonCode::Q_MGR_NOT_AVAILABLE) {
+                silent().insert(name.clone());
+            }
+        }
     }
 
     async fn run_on(

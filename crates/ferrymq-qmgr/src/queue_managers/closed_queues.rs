@@ -4,7 +4,7 @@
 //! whose deletion is still on its way.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use ferrymq_engine::{Closing, Request};
@@ -47,7 +47,9 @@ struct Hold {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct ClosedQueues(Mutex<BTreeMap<QueueManagerName, BTreeMap<Holder, Hold>>>);
+pub(crate) struct ClosedQueues(std::sync::Mutex<BTreeMap<QueueManagerName, Arc<Mutex<Holds>>>>);
+
+type Holds = BTreeMap<Holder, Hold>;
 
 fn id_of(handle: &QueueManagerHandle, queue: &QueueName) -> Option<ObjectId> {
     let objects = handle.objects();
@@ -55,6 +57,12 @@ fn id_of(handle: &QueueManagerHandle, queue: &QueueName) -> Option<ObjectId> {
 }
 
 impl ClosedQueues {
+    /// Each queue manager has its own lock, because that is held while its engine is busy.
+    fn of(&self, handle: &QueueManagerHandle) -> Arc<Mutex<Holds>> {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        all.entry(handle.name().clone()).or_default().clone()
+    }
+
     async fn hold(
         &self,
         handle: &QueueManagerHandle,
@@ -62,8 +70,7 @@ impl ClosedQueues {
         queue: &QueueName,
         timer: DropGuard,
     ) {
-        let mut all = self.0.lock().await;
-        let holds = all.entry(handle.name().clone()).or_default();
+        let mut holds = self.of(handle).lock_owned().await;
         let mut queues = holds
             .remove(&holder)
             .map(|it| it.queues)
@@ -85,8 +92,7 @@ impl ClosedQueues {
         queue: &QueueName,
     ) -> Result<(), ReasonCode> {
         // The engine must have the request before that of a later holder.
-        let mut all = self.0.lock().await;
-        let holds = all.entry(handle.name().clone()).or_default();
+        let mut holds = self.of(handle).lock_owned().await;
         holds.retain(|_, it| !it.queues.is_empty() && !it.ended.is_cancelled());
         let (id, connection) = (id_of(handle, queue), handle.connect());
         let keeps =
@@ -100,7 +106,7 @@ impl ClosedQueues {
         if let Some(own) = holds.get_mut(&holder) {
             own.queues.remove(queue);
         }
-        drop(all);
+        drop(holds);
         let Some((asked, answer)) = started.transpose().map_err(|it| it.reason)? else {
             return Ok(());
         };
@@ -116,8 +122,7 @@ impl ClosedQueues {
         holder: Holder,
         keeps: impl Fn(&QueueName, Option<ObjectId>) -> bool,
     ) -> Vec<QueueName> {
-        let mut all = self.0.lock().await;
-        let holds = all.entry(handle.name().clone()).or_default();
+        let mut holds = self.of(handle).lock_owned().await;
         let Some(own) = holds.get_mut(&holder) else {
             return Vec::new();
         };

@@ -2,7 +2,7 @@
 //! An empty `ALTER` of the queue makes it fail (9014).
 
 use ferrymq_metadata::{PlanWriter, ProposeError};
-use ferrymq_objects::{Action, Attributes, Command, ObjectKind};
+use ferrymq_objects::{Action, Attributes, Command, ObjectKind, QueueManager};
 use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
 
 use super::QueueManagers;
@@ -47,8 +47,13 @@ pub(super) async fn fence_queues(
             }
         }
     }
-    let objects = handle.objects();
-    queues.retain(|queue| objects.queues.contains_key(queue));
+    // A queue manager that has only just started may not have heard of a deletion yet.
+    let (served, definitions) = (handle.objects(), host.metadata().definitions());
+    let newest = definitions.queue_managers.get(handle.name());
+    queues.retain(|queue| {
+        let id = |objects: &QueueManager| objects.queues.get(queue).map(|it| it.base().id);
+        id(&served).is_some() && id(&served) == newest.and_then(|it| id(it))
+    });
     queues
 }
 

@@ -56,8 +56,10 @@ pub(crate) async fn start(
     queue_managers.serve_homes(&handle, &at_start);
     let definitions = queue_managers.host().metadata().watch();
     handle.authorities().follow(definitions);
-    // Elsewhere, a command or plan that deletes them may still be on its way.
-    if !handle.is_replicated() && queue_managers.host().metadata().nodes().len() <= 1 {
+    // Unless the only node is starting, a command or plan that deletes them may still be on its way.
+    let is_alone = queue_managers.host().metadata().nodes().len() <= 1;
+    let has_failed = queue_managers.failed.borrow().contains_key(name);
+    if is_alone && !has_failed && !handle.is_replicated() {
         reopen_queues(&handle, std::mem::take(&mut closed)).await;
     }
     let holder = closed_queues::adopt(queue_managers, &handle, &closed).await;

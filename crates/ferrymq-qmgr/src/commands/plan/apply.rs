@@ -54,11 +54,11 @@ async fn check_and_commit(
     let closed = Box::pin(std::mem::take(&mut checked.needs.queues).close(&executor)).await?;
     let mut managed = None;
     let committed = async {
-        let last = abandoned.run_until_cancelled(Box::pin(check_last(call, &checked)));
-        let _turn = last.await.ok_or_else(given_up)??;
         if checked.needs.late.may_end_subscriptions() {
             managed = Box::pin(executor.filled_managed_queues()).await;
         }
+        let last = abandoned.run_until_cancelled(Box::pin(check_last(call, &checked)));
+        let _turn = last.await.ok_or_else(given_up)??;
         Box::pin(commit(&executor, &entry, &checked.needs.positions)).await
     }
     .await;
@@ -87,8 +87,9 @@ async fn check_last<'a>(
     if checked.needs.sets_channel_rules {
         turn = Some(call.server.security().rule_changes().await);
     }
-    let Some(what) = checked.outdated_by(call.local.handle.name(), &call.executor().definitions())
-    else {
+    let now = Box::pin(call.server.host().metadata().current()).await;
+    let now = now.map_err(|error| Failure::whole(error.reason(), error.to_string()))?;
+    let Some(what) = checked.outdated_by(call.local.handle.name(), &now) else {
         return Ok(turn);
     };
     let message = OperatorMessage {

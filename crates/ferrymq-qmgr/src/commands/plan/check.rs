@@ -8,7 +8,7 @@ use ferrymq_metadata::{Plan, PlanWriter, ProposeError};
 use ferrymq_mqsc::{Answer, Statement};
 use ferrymq_objects::{
     Action, Applied, CommandError, DefinitionKey, Definitions, DeleteKind, KeptKind, KeptName,
-    ObjectKind, QueueManager, RETAINED_QUEUE,
+    ObjectKind, QueueManager, RETAINED_QUEUE, changed_keys,
 };
 use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
 
@@ -50,20 +50,23 @@ impl Checked {
             found
         };
         let (old, new) = (reached(&self.before), reached(now));
-        let differs = |is_same: fn(&QueueManager, &QueueManager) -> bool| {
-            old.values()
-                .zip(new.values())
-                .any(|(old, new)| !is_same(old, new))
+        let needs = &self.needs;
+        let may_end = needs.late.may_end_subscriptions();
+        let has_other_members =
+            !old.keys().eq(new.keys()) || cluster_of(now) != cluster_of(&self.before);
+        let has_other_topics = || {
+            old.values().zip(new.values()).any(|(old, new)| {
+                changed_keys(&old.kept, &new.kept)
+                    .any(|it| matches!(it.kind(), KeptKind::Topic | KeptKind::Subscription))
+            })
         };
-        if !old.keys().eq(new.keys()) || cluster_of(now) != cluster_of(&self.before) {
+        let [old_rules, new_rules] =
+            [&old, &new].map(|all| all.get(me).map(|it| &it.channel_rules));
+        if (needs.asks_members || may_end) && has_other_members {
             Some("members of the uniform cluster")
-        } else if self.needs.late.may_end_subscriptions()
-            && differs(|old, new| old.kept == new.kept)
-        {
+        } else if may_end && has_other_topics() {
             Some("subscriptions or topics")
-        } else if self.needs.sets_channel_rules
-            && differs(|old, new| old.channel_rules == new.channel_rules)
-        {
+        } else if needs.sets_channel_rules && old_rules != new_rules {
             Some("CHLAUTH records")
         } else {
             None
@@ -87,6 +90,8 @@ pub(super) struct Needs {
     pub(super) queues: IdleQueues,
     pub(super) late: LateChecks,
     pub(super) sets_channel_rules: bool,
+    /// Whether a queue or channel must be unused on every member.
+    asks_members: bool,
     pub(super) new_subscriptions: Vec<Applied>,
     pub(super) sets_uniform_cluster: bool,
     pub(super) for_dead_letters: Vec<Action>,
@@ -330,6 +335,7 @@ impl Check<'_> {
         let (executor, definitions) = (&self.executor, &self.definitions);
         let others = |name: &str| executor.others_in(definitions, action, name);
         let mut later = |check| {
+            self.needs.asks_members = true;
             self.needs.late.add(position, check);
             Ok(())
         };
@@ -362,6 +368,7 @@ impl Check<'_> {
             executor.check_idle(&queue, &others).await?;
             return Err(Answer::failed(ReasonCode::OBJECT_IN_USE, queue.as_str()).into());
         }
+        self.needs.asks_members = true;
         self.needs.queues.add(position, queue, others);
         Ok(())
     }
