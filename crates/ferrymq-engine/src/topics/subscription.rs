@@ -22,6 +22,9 @@ use crate::work::{BTreeSet, Rest};
 /// What a subscription is called that was given no name.
 pub(crate) const UNNAMED: &str = "SYSTEM.SUBSCRIPTION.";
 
+/// The key under which the row of a defined subscription has its whole topic string. Earlier releases ignore it.
+const RESOLVED_TOPIC: &str = "resolved.topic";
+
 /// How a subscription came to be, which says how it ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Origin {
@@ -203,10 +206,22 @@ impl Subscription {
             .collect()
     }
 
+    /// The topic string that a defined subscription had when its row was written.
+    pub(crate) fn stored_topic(row: &SubscriptionRow) -> Option<String> {
+        let (_, topic) = row
+            .definition
+            .iter()
+            .find(|(key, _)| key == RESOLVED_TOPIC)?;
+        topic.as_str().map(str::to_owned)
+    }
+
     /// What is stored of it.
     pub(crate) fn row(&self, catalog: &Catalog, number: u64) -> SubscriptionRow {
         let (object, mut definition) = match self.origin {
-            Origin::Command(object) => (Some(object), Vec::new()),
+            Origin::Command(object) => {
+                let topic = AttributeValue::text(self.terms.topic.as_str());
+                (Some(object), vec![(RESOLVED_TOPIC.to_owned(), topic)])
+            }
             Origin::Durable | Origin::NonDurable => (None, self.stored_definition(catalog)),
         };
         definition.extend(self.stored_end());

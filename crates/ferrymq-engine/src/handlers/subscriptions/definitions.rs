@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
-use ferrymq_objects::{KeptKind, KeptName, KeptObject, Queue, QueueManager, changed_keys};
-use ferrymq_types::{CorrelationId, ObjectId, QueueName, ReasonCode, Timestamp};
+use ferrymq_objects::{
+    KeptKind, KeptName, KeptObject, Queue, QueueManager, SubscriptionTerms, changed_keys,
+};
+use ferrymq_types::{AttributeValue, CorrelationId, ObjectId, QueueName, ReasonCode, Timestamp};
 
 use super::SubscriptionHandler;
 use crate::api::Step;
@@ -17,6 +19,20 @@ struct Known {
     id: CorrelationId,
     created: Timestamp,
     pub(crate) managed: Option<(ObjectId, QueueName)>,
+    /// Its last topic string.
+    topic: Option<String>,
+}
+
+impl Known {
+    fn of(number: u64, subscription: &Subscription) -> Self {
+        Self {
+            number,
+            id: subscription.id,
+            created: subscription.created,
+            managed: subscription.managed.clone(),
+            topic: Some(subscription.terms.topic.to_string()),
+        }
+    }
 }
 
 impl SubscriptionHandler<'_> {
@@ -118,6 +134,28 @@ impl SubscriptionHandler<'_> {
         }
     }
 
+    /// A subscription that has lost its topic object gets no more publications, but keeps the messages on its managed queue. A command
+    /// is refused for them, so these arrived after its check.
+    fn terms_for_backlog(&self, object: &KeptObject, before: &Known) -> Option<SubscriptionTerms> {
+        let (queue, _) = before.managed.as_ref()?;
+        self.queues.get(*queue).filter(|it| it.depth() > 0)?;
+        let topic = AttributeValue::text(before.topic.as_ref()?);
+        let others = object
+            .kept
+            .iter()
+            .filter(|(k, _)| !matches!(*k, "TOPICOBJ" | "TOPICSTR"));
+        let resolved = KeptObject {
+            kept: others
+                .map(|(k, v)| (k, v.clone()))
+                .chain([("TOPICSTR", topic)])
+                .collect(),
+            ..object.clone()
+        };
+        let mut terms = resolved.terms(self.catalog.qmgr()).ok()?;
+        terms.request_only = true;
+        terms.destination.is_none().then_some(terms)
+    }
+
     /// Makes the subscriptions that `concerned` defines, and changes those that are there. One that
     /// asks for what is not possible is none, until somebody mends it.
     fn adopt_subscriptions(
@@ -129,25 +167,24 @@ impl SubscriptionHandler<'_> {
         let qmgr = Arc::clone(self.catalog.qmgr());
         for object in counted(KeptObject::subscriptions(concerned)) {
             let number = self.topics.number_of_object(object.id);
-            let terms = object.terms(&qmgr);
             let current = number.and_then(|number| self.topics.subscription(number));
-            if let (Some(current), Ok(terms)) = (current, &terms)
+            let before = number
+                .zip(current)
+                .map(|(number, it)| Known::of(number, it));
+            let before = before.or_else(|| known.remove(&object.id));
+            let terms = object.terms(&qmgr).ok();
+            let terms = terms.or_else(|| self.terms_for_backlog(object, before.as_ref()?));
+            if let (Some(current), Some(terms)) = (current, &terms)
                 && current.terms == *terms
                 && current.definition == *object
             {
                 continue;
             }
             let received = current.map_or((0, None), |it| (it.messages, it.last_message));
-            let before = match number.and_then(|number| Some((number, self.topics.take(number)?))) {
-                Some((number, taken)) => Some(Known {
-                    number,
-                    id: taken.id,
-                    created: taken.created,
-                    managed: taken.managed,
-                }),
-                None => known.remove(&object.id),
-            };
-            let Ok(terms) = terms else {
+            if let Some(number) = number {
+                self.topics.take(number);
+            }
+            let Some(terms) = terms else {
                 self.forget(step, before);
                 continue;
             };
@@ -226,6 +263,7 @@ impl SubscriptionHandler<'_> {
                     id: row.id,
                     created: row.created,
                     managed,
+                    topic: Subscription::stored_topic(&row),
                 };
                 known.insert(object, row);
                 continue;
