@@ -10,7 +10,7 @@ use futures::{StreamExt as _, stream};
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::errors::{InitializeError as RaftInitializeError, RaftError};
 use openraft::{Config, Raft, RaftMetrics, SnapshotPolicy};
-use tokio::sync::{Mutex, Semaphore, oneshot, watch};
+use tokio::sync::{Mutex, RwLock, Semaphore, oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
@@ -83,6 +83,8 @@ pub(crate) struct Inner {
     pub(crate) placements: watch::Receiver<Arc<Placements>>,
     /// Taken for each change of members.
     pub(crate) changes: Mutex<()>,
+    /// Held while a proposal is handed to Raft; exclusively if it has preconditions.
+    pub(crate) appending: RwLock<()>,
     /// When others were last asked who is part of the cluster.
     pub(crate) members_asked: Mutex<Option<Instant>>,
     /// What they said, if it is newer than what this node has.
@@ -249,6 +251,7 @@ impl Metadata {
                 users,
                 placements,
                 changes: Mutex::default(),
+                appending: RwLock::default(),
                 members_asked: Mutex::default(),
                 told_members: std::sync::Mutex::default(),
                 tokens: Tokens::default(),

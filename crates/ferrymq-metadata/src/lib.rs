@@ -13,6 +13,7 @@ pub mod conformance;
 #[doc(hidden)]
 pub mod consensus;
 mod crowding;
+mod dependency;
 mod divergence;
 mod error;
 mod files;
@@ -30,6 +31,7 @@ mod peer_access;
 mod peers;
 mod placements;
 mod plan;
+mod preconditions;
 mod propose;
 #[doc(hidden)]
 pub mod raft;
@@ -51,6 +53,7 @@ pub use config::{
     PROPOSED_TOGETHER_MAX, PeerNetwork, REPLICATED_ENTRIES_MAX, SNAPSHOT_BYTES_MAX,
     SNAPSHOT_CHUNK_BYTES,
 };
+pub use dependency::Dependency;
 pub use error::{InitializeError, JoinError, MembershipError, OpenError, ProposeError, ReadError};
 pub use forced_recovery::{
     ForcedRecovery, ForcedRecoveryError, PeerCopy, RecoveryOptions, force_recovery,
@@ -66,6 +69,7 @@ pub use log::sim;
 pub use membership::VOTERS_MAX;
 pub use placements::Placements;
 pub use plan::{Plan, PlanOutcome, PlanWriter};
+pub use preconditions::Preconditions;
 pub use propose::Committed;
 pub use service::{PeerServer, PeerService};
 pub use state::AppliedDefinitions;

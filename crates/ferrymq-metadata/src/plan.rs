@@ -9,11 +9,14 @@ use prost::Message as _;
 use ferrymq_objects::{Command, CommandError, Remembered};
 use ferrymq_proto::storage::FormatError;
 use ferrymq_proto::storage_v1 as pb;
+use ferrymq_types::QueueManagerName;
 
 use crate::codec::{self, Proposed};
 use crate::config::COMMAND_BYTES_MAX;
+use crate::dependency::Dependency;
 use crate::error::ProposeError;
 use crate::handle::Metadata;
+use crate::preconditions::Preconditions;
 use crate::types::with_cause;
 
 /// An entry must fit into a segment of the log, and into half a message between nodes.
@@ -152,6 +155,10 @@ impl Plan {
             .map_err(|error| format_error(&error))
     }
 
+    pub(crate) fn queue_manager(&self) -> Option<QueueManagerName> {
+        QueueManagerName::new(&self.header.queue_manager).ok()
+    }
+
     fn first_request(&self) -> Result<u128, FormatError> {
         codec::request_id(&self.header.request_id).map(u128::from_be_bytes)
     }
@@ -234,17 +241,30 @@ impl PlanOutcome {
 }
 
 impl Metadata {
-    /// Proposes a plan, as [`Self::propose`] does a command.
+    /// Proposes a plan, as [`Self::propose_if`] does a command.
     ///
     /// # Errors
     /// As [`Self::propose`]; 9015 until plans are enabled. The refusal of one of its commands is an outcome.
-    pub async fn propose_plan(&self, plan: &Plan) -> Result<PlanOutcome, ProposeError> {
+    pub async fn propose_plan(
+        &self,
+        plan: &Plan,
+        preconditions: &Preconditions,
+    ) -> Result<Result<PlanOutcome, Dependency>, ProposeError> {
         let version = plan.header.version;
         if self.inner.command_version() < version {
             return Err(CommandError::NotYet { version }.into());
         }
-        let outcome = self.inner.propose_encoded(plan.encode()).await?;
+        let outcome = match self
+            .inner
+            .propose_encoded_if(&plan.encode(), preconditions)
+            .await?
+        {
+            Ok(outcome) => outcome,
+            Err(changed) => return Ok(Err(changed)),
+        };
         let unreadable = || format!("the outcome {:?} is unreadable", outcome.words);
-        PlanOutcome::read(&outcome).ok_or_else(|| ProposeError::InDoubt(unreadable()))
+        PlanOutcome::read(&outcome)
+            .map(Ok)
+            .ok_or_else(|| ProposeError::InDoubt(unreadable()))
     }
 }

@@ -19,6 +19,7 @@ use crate::config::{COMMAND_BYTES_MAX, PEER_MESSAGE_BYTES_MAX};
 use crate::error::{ProposeError, ReadError};
 use crate::handle::Inner;
 use crate::network::{was_not_sent, was_refused};
+use crate::preconditions::{self, Preconditions};
 use crate::types::{Proposal, TypeConfig, with_cause};
 
 /// How long to wait before asking again, when nobody says when it is worth it.
@@ -58,7 +59,25 @@ pub(crate) enum NotLeading {
     Stopped(String),
 }
 
-fn read_outcome(
+impl Taken {
+    pub(crate) fn behind_others() -> Self {
+        Self::No {
+            leader: None,
+            why: "earlier changes were not applied in time".to_owned(),
+        }
+    }
+}
+
+impl From<NotLeading> for Taken {
+    fn from(error: NotLeading) -> Self {
+        match error {
+            NotLeading::Other { leader, why } => Self::No { leader, why },
+            NotLeading::Stopped(why) => Self::Stopped(why),
+        }
+    }
+}
+
+pub(crate) fn read_outcome(
     command: &Command,
     outcome: &pb::DefinitionOutcome,
 ) -> Result<Committed, ProposeError> {
@@ -100,6 +119,9 @@ impl Inner {
 
     /// Proposes a command to this node's Raft.
     pub(crate) async fn propose_here(&self, proposal: Bytes, time: Duration) -> Taken {
+        if let Some(preconditions) = Preconditions::of(&proposal) {
+            return Box::pin(self.propose_here_if(proposal, &preconditions, time)).await;
+        }
         let taken = self.propose_all_here(vec![proposal], time).await;
         taken.into_iter().next().unwrap_or(Taken::No {
             leader: None,
@@ -116,20 +138,20 @@ impl Inner {
     ) -> Vec<Taken> {
         let deadline = Instant::now() + time;
         let count = proposals.len();
-        let not_taken = match self.read_index_here(time).await {
-            Ok(_) => None,
-            Err(NotLeading::Other { leader, why }) => Some(Taken::No { leader, why }),
-            Err(NotLeading::Stopped(why)) => Some(Taken::Stopped(why)),
-        };
-        if let Some(not_taken) = not_taken {
-            return vec![not_taken; count];
+        if let Err(not_leading) = self.read_index_here(time).await {
+            return vec![not_leading.into(); count];
         }
+        let Ok(lock) = timeout_at(deadline, self.appending.read()).await else {
+            return vec![Taken::behind_others(); count];
+        };
         let unknown = |why: String| Taken::Unknown { leader: None, why };
         let mut taken = Vec::with_capacity(count);
         let written = self
             .raft
             .client_write_many(proposals.into_iter().map(Proposal));
-        let why = match timeout_at(deadline, written).await {
+        let written = timeout_at(deadline, written).await;
+        drop(lock);
+        let why = match written {
             Ok(Ok(mut results)) => loop {
                 match timeout_at(deadline, results.next()).await {
                     Ok(Some(Ok(result))) => taken.push(self.taken(result)),
@@ -148,7 +170,7 @@ impl Inner {
         taken
     }
 
-    fn taken(&self, result: WriteResult<TypeConfig>) -> Taken {
+    pub(crate) fn taken(&self, result: WriteResult<TypeConfig>) -> Taken {
         match result {
             Ok(written) => match written.response.0 {
                 Some(outcome) => Taken::Applied(outcome),
@@ -362,7 +384,11 @@ impl Inner {
                 Taken::Applied(outcome) => {
                     // Let the caller see the change on this node too. It is done even if that takes too long.
                     drop(self.wait_applied(outcome.index, deadline).await);
-                    return Ok(outcome);
+                    // An unmet precondition is not remembered, so an earlier attempt that is still on its way may yet pass.
+                    return match in_doubt.filter(|_| preconditions::unmet(&outcome).is_some()) {
+                        Some(doubt) => Err(ProposeError::InDoubt(doubt)),
+                        None => Ok(outcome),
+                    };
                 }
                 Taken::No { leader, why } => {
                     asked = leader;

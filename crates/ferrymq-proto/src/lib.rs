@@ -13,6 +13,8 @@ mod job;
 mod message_row;
 #[doc(hidden)]
 pub mod plans;
+#[doc(hidden)]
+pub mod preconditions;
 mod properties;
 pub mod slow_disk;
 pub mod status;

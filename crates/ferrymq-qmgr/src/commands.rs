@@ -1,5 +1,6 @@
 //! Runs MQSC commands: parses, asks whoever has to do it, and makes the report that `runmqsc` would print.
 
+mod attempts;
 mod channel_rules;
 mod channel_status;
 mod clusters;
@@ -29,7 +30,7 @@ use std::sync::Arc;
 
 use ferrymq_channel as mca;
 use ferrymq_engine::{ClientRequest, Closing, Failure, Reply, Request, Resolution};
-use ferrymq_metadata::{Committed, ProposeError};
+use ferrymq_metadata::{Committed, Preconditions, ProposeError};
 use ferrymq_mqsc::{Answer, Statement, listener_port, without_secrets};
 use ferrymq_objects::{
     Action, Applied, Author, Command, CommandError, Definitions, DeleteKind, KeptKind, KeptName,
@@ -47,6 +48,7 @@ use crate::queue_managers::LocalQueueManager;
 use crate::replication::placement;
 use crate::security::{MONITOR_USER, is_display};
 use crate::text::shorten;
+use attempts::Attempt;
 pub(crate) use server::{CommandServer, FailedCommand, ScriptReport};
 
 pub(crate) use channel_status::channel_state;
@@ -209,14 +211,9 @@ impl Executor<'_> {
             return *answer;
         }
         let action = statement.action();
-        let definitions = self.definitions();
-        if let Some(refusal) = Box::pin(self.topic_in_use(action.as_ref(), &definitions)).await {
-            return refusal;
-        }
-        drop(definitions);
         let label_warning = self.unknown_label(&statement);
         match statement {
-            Statement::SetChannelRule { .. } => self.change(action).await,
+            Statement::SetChannelRule { .. } => self.change(action, false).await,
             Statement::CheckChannel { channel, check } => {
                 channel_rules::check_channel(&self.objects(), &channel, &check)
             }
@@ -239,26 +236,22 @@ impl Executor<'_> {
             Statement::Define { .. }
             | Statement::Alter { .. }
             | Statement::AlterQueueManager { .. } => {
-                let answer = self.change(action).await;
+                let answer = self.change(action, false).await;
                 answer.with_remarks(label_warning.as_slice())
             }
             Statement::ChangeAuthorities { .. } => {
                 let before = self.objects().attributes.authority_checks;
-                let answer = self.change(action).await;
+                let answer = self.change(action, false).await;
                 let now = self.objects().attributes.authority_checks;
                 answer.with_remarks(&rights::remarks(before, now))
             }
             Statement::Delete {
                 kind,
-                name,
                 purge,
                 ignore_state,
                 ..
             } => {
-                let answer = match action {
-                    Some(action) => self.delete(kind, &name, purge, action).await,
-                    None => Answer::failed(ReasonCode::UNEXPECTED_ERROR, &name),
-                };
+                let answer = self.change(action, purge).await;
                 let missing = [ReasonCode::UNKNOWN_OBJECT_NAME, mqrccf::CHANNEL_NOT_FOUND]
                     .contains(&answer.reason);
                 if missing && ignore_state {
@@ -420,13 +413,9 @@ impl Executor<'_> {
         Box::pin(self.refusal_of_order_key(definitions, action, is_dry_run)).await
     }
 
-    /// A change of the definitions: proposed, applied everywhere, and answered when this queue manager has it.
-    async fn change(&self, action: Option<Action>) -> Answer {
-        let Some(action) = action else {
-            return Answer::failed(ReasonCode::UNEXPECTED_ERROR, self.name().as_str());
-        };
+    async fn define_or_alter(&self, action: Action, attempt: &Attempt) -> Answer {
         if let Some(answer) =
-            Box::pin(self.refusal_of_change(&self.definitions(), &action, false)).await
+            Box::pin(self.refusal_of_change(&attempt.definitions, &action, false)).await
         {
             return answer;
         }
@@ -438,11 +427,11 @@ impl Executor<'_> {
             Ok(prepared) => prepared,
             Err(answer) => return *answer,
         };
-        let closed = match self.rest(&action).await {
+        let closed = match self.rest(&attempt.definitions, &action).await {
             Ok(closed) => closed,
             Err(answer) => return *answer,
         };
-        let proposed = self.propose(action).await;
+        let proposed = self.propose(action, &attempt.preconditions).await;
         Box::pin(self.reopen(Vec::from_iter(closed), outcome(&proposed))).await;
         let committed = match proposed {
             Ok(committed) => committed,
@@ -464,10 +453,16 @@ impl Executor<'_> {
         }
     }
 
-    async fn propose(&self, action: Action) -> Result<Committed, Box<Answer>> {
+    async fn propose(
+        &self,
+        action: Action,
+        preconditions: &Preconditions,
+    ) -> Result<Committed, Box<Answer>> {
         let command = self.command(action)?;
-        let committed = self.server.host().metadata().propose(&command).await;
+        let metadata = self.server.host().metadata();
+        let committed = Box::pin(metadata.propose_if(&command, preconditions)).await;
         let committed = committed.map_err(|error| not_proposed(&error))?;
+        let committed = committed.map_err(|changed| attempts::outdated(&changed))?;
         if !self.is_served(committed.index).await {
             return Err(self.not_served());
         }
@@ -510,13 +505,20 @@ impl Executor<'_> {
     }
 
     /// `DELETE`: a local queue is closed in its engine first (rule U15).
-    async fn delete(&self, kind: DeleteKind, name: &str, purge: bool, action: Action) -> Answer {
+    async fn delete(
+        &self,
+        kind: DeleteKind,
+        name: &str,
+        purge: bool,
+        action: Action,
+        attempt: &Attempt,
+    ) -> Answer {
         if kind == DeleteKind::Kind(ObjectKind::Kept(KeptKind::Subscription))
             && let Some(answer) = self.delete_subscription(name).await
         {
             return answer;
         }
-        let others = self.others(&action, name);
+        let others = self.others(&attempt.definitions, &action, name);
         let queue = match kind {
             DeleteKind::Kind(ObjectKind::LocalQueue) => QueueName::new(name).ok(),
             DeleteKind::Channel => {
@@ -559,7 +561,7 @@ impl Executor<'_> {
         {
             return *answer;
         }
-        let proposed = self.propose(action).await;
+        let proposed = self.propose(action, &attempt.preconditions).await;
         let closed = Vec::from_iter(closed.map(|queue| (queue, others)));
         Box::pin(self.reopen(closed, outcome(&proposed))).await;
         proposed.map_or_else(|answer| *answer, |committed| made(&committed))
@@ -694,6 +696,22 @@ impl Executor<'_> {
             }),
             Err(failure) => Answer::failed(failure.reason, name),
         })
+    }
+}
+
+fn changed_object(action: &Action) -> Option<(ObjectKind, &str)> {
+    match action {
+        Action::Alter { kind, name, .. }
+        | Action::Define { kind, name, .. }
+        | Action::Delete {
+            kind: DeleteKind::Kind(kind),
+            name,
+        }
+        | Action::DeleteAlone {
+            kind: DeleteKind::Kind(kind),
+            name,
+        } => Some((*kind, name)),
+        _ => None,
     }
 }
 

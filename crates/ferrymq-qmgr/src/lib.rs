@@ -16,6 +16,7 @@ mod channel_tls;
 mod channels;
 mod clock;
 mod commands;
+mod concurrency;
 pub mod config;
 mod connections;
 mod conversion;

@@ -65,6 +65,7 @@ const RUNTIME_ORDER: &[&str] = &[
     // Configuration and the data directory.
     "schema",
     "text",
+    "concurrency",
     "ids",
     "clock",
     "config",

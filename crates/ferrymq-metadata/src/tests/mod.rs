@@ -7,6 +7,7 @@ mod identity;
 mod log;
 mod node;
 mod plan;
+mod preconditions;
 mod state;
 mod wire;
 

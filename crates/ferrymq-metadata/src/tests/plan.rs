@@ -13,7 +13,7 @@ use super::node::Node;
 use super::{LONG, by, command, create, define};
 use crate::codec::command_to_proto;
 use crate::error::ProposeError;
-use crate::{Metadata, Plan, PlanWriter};
+use crate::{Metadata, Plan, PlanOutcome, PlanWriter, Preconditions};
 
 struct Draws(u64);
 
@@ -73,7 +73,7 @@ impl Draws {
     }
 }
 
-fn uniform_cluster(name: &str) -> Action {
+pub(super) fn uniform_cluster(name: &str) -> Action {
     let attributes = [(UNICLUS, AttributeValue::text(name))]
         .into_iter()
         .collect();
@@ -86,12 +86,19 @@ fn try_plan(commands: &[Command], seen: u64) -> Result<Option<Plan>, ProposeErro
     writer.finish(seen)
 }
 
-fn plan(commands: &[Command], seen: u64) -> Plan {
+pub(super) fn plan(commands: &[Command], seen: u64) -> Plan {
     try_plan(commands, seen).unwrap().unwrap()
 }
 
+async fn propose(metadata: &Metadata, plan: &Plan) -> Result<PlanOutcome, ProposeError> {
+    Ok(metadata
+        .propose_plan(plan, &Preconditions::default())
+        .await?
+        .unwrap())
+}
+
 /// QM1, and QM2 as the only member of a uniform cluster.
-async fn start(node: &Node) -> Metadata {
+pub(super) async fn start(node: &Node) -> Metadata {
     let metadata = node.open().await;
     metadata.propose(&create(1)).await.unwrap();
     let id = QueueManagerId::new([8; 16]);
@@ -122,7 +129,7 @@ async fn a_plan_does_what_its_commands_do_one_by_one_or_nothing() {
             draws.command(action)
         }));
         let plan = plan(&commands, before.applied_index);
-        let outcome = metadata.propose_plan(&plan).await.unwrap();
+        let outcome = propose(&metadata, &plan).await.unwrap();
 
         let mut expected = Definitions::clone(&before);
         let mut steps = commands.iter().enumerate();
@@ -148,7 +155,7 @@ async fn a_plan_does_what_its_commands_do_one_by_one_or_nothing() {
             node.disk.crash(round);
             metadata = node.open().await;
         }
-        assert_eq!(metadata.propose_plan(&plan).await.unwrap(), outcome);
+        assert_eq!(propose(&metadata, &plan).await.unwrap(), outcome);
         assert_eq!(metadata.definitions(), after, "round {round}");
     }
     assert!(
@@ -172,16 +179,13 @@ async fn a_plan_overwrites_nothing_that_its_author_had_not_seen() {
         },
     ];
     let stale = plan(&actions.clone().map(|it| draws.command(it)), changed - 1);
-    let outcome = metadata.propose_plan(&stale).await.unwrap();
+    let outcome = propose(&metadata, &stale).await.unwrap();
     assert!(
         matches!(outcome.refusal(), Some((1, CommandError::Changed { .. }))),
         "{outcome:?}"
     );
     let current = plan(&actions.map(|it| draws.command(it)), changed);
-    assert_eq!(
-        metadata.propose_plan(&current).await.unwrap().refusal(),
-        None
-    );
+    assert_eq!(propose(&metadata, &current).await.unwrap().refusal(), None);
     metadata.shutdown().await;
 }
 
@@ -234,7 +238,7 @@ async fn large_plans_do_not_fill_the_log() {
     while written < 2 * node.log.log_bytes_max {
         let plan = plan(&incompressible(&mut draws, 7), 0);
         written += plan.encode().len() as u64;
-        let proposed = tokio::time::timeout(LONG, metadata.propose_plan(&plan)).await;
+        let proposed = tokio::time::timeout(LONG, propose(&metadata, &plan)).await;
         assert!(proposed.unwrap().unwrap().refusal().is_some());
     }
     metadata.propose(&define(9, "A")).await.unwrap();

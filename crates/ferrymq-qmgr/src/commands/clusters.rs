@@ -1,6 +1,7 @@
 //! SUSPEND and RESUME QMGR, which say whether the others of a cluster are to avoid this queue manager, and RESET CLUSTER, which takes one out.
 
 use ferrymq_channel as mca;
+use ferrymq_metadata::Preconditions;
 use ferrymq_mqsc::{Answer, ClusterNames, MemberName};
 use ferrymq_objects::{Action, AttributeValue, Channel, OperatorMessage};
 use ferrymq_types::{ChannelName, ClusterName, ReasonCode};
@@ -45,7 +46,7 @@ impl Executor<'_> {
         let value = AttributeValue::List(names);
         let attributes = [(keyword, value)].into_iter().collect();
         let change = Action::AlterQueueManager { attributes };
-        if let Err(answer) = self.propose(change).await {
+        if let Err(answer) = self.propose(change, &Preconditions::default()).await {
             return *answer;
         }
         for channel in receivers.iter().filter(|_| force) {

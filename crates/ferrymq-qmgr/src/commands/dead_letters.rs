@@ -2,10 +2,10 @@
 
 use ferrymq_engine::{DeadLetterReply, DeadLetterRequest, Failure};
 use ferrymq_mqsc::{Answer, dead_letter_problem, exclusive_model_problem, exposed_by};
-use ferrymq_objects::{Action, AttributeValue, DeleteKind, ObjectKind, OperatorMessage};
+use ferrymq_objects::{Action, AttributeValue, ObjectKind, OperatorMessage};
 use ferrymq_types::QueueName;
 
-use super::Executor;
+use super::{Executor, changed_object};
 use crate::engine_thread::dead_letters::ask;
 
 impl Executor<'_> {
@@ -85,22 +85,6 @@ impl Executor<'_> {
             _ => return Ok(None),
         };
         Ok(Some(OperatorMessage { id, text }))
-    }
-}
-
-fn changed_object(action: &Action) -> Option<(ObjectKind, &str)> {
-    match action {
-        Action::Alter { kind, name, .. }
-        | Action::Define { kind, name, .. }
-        | Action::Delete {
-            kind: DeleteKind::Kind(kind),
-            name,
-        }
-        | Action::DeleteAlone {
-            kind: DeleteKind::Kind(kind),
-            name,
-        } => Some((*kind, name)),
-        _ => None,
     }
 }
 

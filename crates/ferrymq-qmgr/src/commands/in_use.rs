@@ -7,13 +7,14 @@ use std::sync::Mutex;
 
 use ferrymq_engine::Closing;
 use ferrymq_mqsc::Answer;
-use ferrymq_objects::{Action, AttributeValue, ObjectClass, Queue, QueueManager};
+use ferrymq_objects::{Action, AttributeValue, Definitions, ObjectClass, Queue, QueueManager};
 use ferrymq_proto::admin_v1::ChangeStep;
 use ferrymq_types::{ChannelName, QueueName, ReasonCode};
 
 use super::Executor;
 use super::members::{self, Others};
-use crate::queue_managers::closed_queues::{self, Closed, Holder, run_together};
+use crate::concurrency::run_together;
+use crate::queue_managers::closed_queues::{self, Closed, Holder};
 
 /// A queue that is closed here and on the other members that have it.
 pub(super) type ClosedQueue = (QueueName, Others);
@@ -79,16 +80,20 @@ pub(super) fn needed(objects: &QueueManager, action: &Action) -> Option<Resting>
 
 impl Executor<'_> {
     /// Sees to it that what `action` changes is at rest, and stays so: a queue is closed until [`Executor::reopen`].
-    pub(super) async fn rest(&self, action: &Action) -> Result<Option<ClosedQueue>, Box<Answer>> {
+    pub(super) async fn rest(
+        &self,
+        definitions: &Definitions,
+        action: &Action,
+    ) -> Result<Option<ClosedQueue>, Box<Answer>> {
         match needed(&self.objects(), action) {
             None => Ok(None),
             Some(Resting::Channel(name)) => {
-                let others = self.others(action, name.as_str());
+                let others = self.others(definitions, action, name.as_str());
                 self.check_resolved(name.as_str(), &others).await?;
                 Ok(None)
             }
             Some(Resting::Queue(queue)) => {
-                let others = self.others(action, queue.as_str());
+                let others = self.others(definitions, action, queue.as_str());
                 self.close_empty(&queue, &others).await?;
                 Ok(Some((queue, others)))
             }

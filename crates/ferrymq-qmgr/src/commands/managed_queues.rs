@@ -50,10 +50,12 @@ impl Executor<'_> {
     /// Refuses to take its topic from a defined subscription that has messages. In a uniform cluster it always may have some on their way.
     pub(super) async fn topic_in_use(
         &self,
-        action: Option<&Action>,
+        action: &Action,
         before: &Definitions,
     ) -> Option<Answer> {
-        let action = action.filter(|it| may_delete(it))?;
+        if !may_delete(action) {
+            return None;
+        }
         let (mut after, command) = (before.clone(), self.command(action.clone()).ok()?);
         after
             .apply(before.applied_index.saturating_add(1), &command)

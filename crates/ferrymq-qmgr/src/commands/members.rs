@@ -256,12 +256,7 @@ impl Others {
 }
 
 impl Executor<'_> {
-    pub(super) fn others(&self, action: &Action, object: &str) -> Others {
-        self.others_in(&self.definitions(), action, object)
-    }
-
-    /// As [`Self::others`], after the earlier commands of a plan. They may have joined or left a uniform cluster.
-    pub(super) fn others_in(
+    pub(super) fn others(
         &self,
         definitions: &Definitions,
         action: &Action,

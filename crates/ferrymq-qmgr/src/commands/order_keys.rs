@@ -104,7 +104,7 @@ impl Executor<'_> {
             return None;
         }
         let mut members = self
-            .others_in(definitions, action, queue.as_str())
+            .others(definitions, action, queue.as_str())
             .names()
             .to_vec();
         members.push(self.name().clone());

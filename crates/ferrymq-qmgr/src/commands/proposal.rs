@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use ferrymq_mqsc::{Answer, dead_letter_problem};
-use ferrymq_objects::{Action, Definitions, DeleteKind, ObjectKind, QueueManager};
+use ferrymq_objects::{Definitions, ObjectKind, QueueManager};
 use ferrymq_types::ReasonCode;
 
-use super::{CommandServer, Executor};
+use super::{CommandServer, Executor, changed_object};
 use crate::queue_managers::LocalQueueManager;
 
 /// The result of a command that has not been run.
@@ -31,7 +31,9 @@ pub(crate) fn propose(
     statement.check_against(&local.handle.objects())?;
     let unsupported = || Box::new(Answer::not_supported("a preview of this command"));
     let action = statement.action().ok_or_else(unsupported)?;
-    let (kind, name) = subject(&action).ok_or_else(unsupported)?;
+    let (kind, name) = changed_object(&action)
+        .filter(|(kind, _)| matches!(kind, ObjectKind::DeadLetterRule | ObjectKind::Redelivery))
+        .ok_or_else(unsupported)?;
     let executor = Executor {
         server,
         local,
@@ -39,7 +41,7 @@ pub(crate) fn propose(
         asker: None,
         seen: seen.unwrap_or_else(|| server.host().applied()),
     };
-    let command = executor.command(action)?;
+    let command = executor.command(action.clone())?;
     let before = server.host().metadata().definitions();
     let mut after = Definitions::clone(&before);
     after
@@ -55,28 +57,7 @@ pub(crate) fn propose(
     });
     Ok(Proposal {
         other_members: changed.map(|(name, _)| name.to_string()).collect(),
-        warning: dead_letter_problem(&definitions, kind, &name).unwrap_or_default(),
+        warning: dead_letter_problem(&definitions, kind, name).unwrap_or_default(),
         definitions,
     })
-}
-
-/// The rule or policy that an action changes.
-fn subject(action: &Action) -> Option<(ObjectKind, String)> {
-    let (Action::Define { kind, name, .. }
-    | Action::Alter { kind, name, .. }
-    | Action::Delete {
-        kind: DeleteKind::Kind(kind),
-        name,
-        ..
-    }
-    | Action::DeleteAlone {
-        kind: DeleteKind::Kind(kind),
-        name,
-        ..
-    }) = action
-    else {
-        return None;
-    };
-    matches!(kind, ObjectKind::DeadLetterRule | ObjectKind::Redelivery)
-        .then(|| (*kind, name.clone()))
 }

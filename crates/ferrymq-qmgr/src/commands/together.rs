@@ -7,7 +7,10 @@ use ferrymq_mqsc::{Answer, Statement, without_secrets};
 use ferrymq_objects::{Action, KeptKind, ObjectKind, OperatorMessage};
 use ferrymq_types::QueueName;
 
-use super::{Executor, forgotten, in_use, made, managed_queues, not_proposed, note, rights, run};
+use super::{
+    Executor, changed_object, forgotten, in_use, made, managed_queues, not_proposed, note, rights,
+    run,
+};
 use crate::authorities::Asker;
 use crate::commands::CommandServer;
 use crate::queue_managers::LocalQueueManager;
@@ -81,7 +84,7 @@ impl<'a> Definition<'a> {
             .filter(|action| action.replicas().is_none() && !action.sets_uniform_cluster())?;
         let subscription = ObjectKind::Kept(KeptKind::Subscription);
         // Subscriptions of applications may have its name.
-        if kind_and_name(&action).is_some_and(|(kind, _)| kind == subscription)
+        if changed_object(&action).is_some_and(|(kind, _)| kind == subscription)
             || managed_queues::may_delete(&action)
         {
             return None;
@@ -95,13 +98,6 @@ impl<'a> Definition<'a> {
             remarks,
             action,
         })
-    }
-}
-
-fn kind_and_name(action: &Action) -> Option<(ObjectKind, &str)> {
-    match action {
-        Action::Define { kind, name, .. } | Action::Alter { kind, name, .. } => Some((*kind, name)),
-        _ => None,
     }
 }
 
@@ -161,7 +157,7 @@ impl Executor<'_> {
     /// Whether one of them names a dynamic queue, which is no definition of the cluster.
     async fn concerns_dynamic_queues(&self, definitions: &[Definition<'_>]) -> bool {
         let named = definitions.iter().filter_map(|one| {
-            let (kind, name) = kind_and_name(&one.action)?;
+            let (kind, name) = changed_object(&one.action)?;
             QueueName::new(name).ok().filter(|_| kind.is_queue())
         });
         let named: Vec<QueueName> = named.collect();

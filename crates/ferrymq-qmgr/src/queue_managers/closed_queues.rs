@@ -9,13 +9,13 @@ use std::time::Duration;
 
 use ferrymq_engine::{Closing, Request};
 use ferrymq_types::{ObjectId, QueueManagerName, QueueName, ReasonCode};
-use futures::StreamExt as _;
 use tokio::sync::Mutex;
 use tokio::time::sleep;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::fence::fence_queues;
 use super::{QueueManagers, supervisor};
+use crate::concurrency::run_together;
 use crate::engine_thread::handle::{QueueManagerHandle, stopping};
 use crate::ids;
 
@@ -24,9 +24,6 @@ const PURGE_WAIT: Duration = Duration::from_secs(5);
 
 /// A holder loses its queues so long after it has closed the last, in case its node has failed.
 const CLOSED_MAX: Duration = Duration::from_secs(60);
-
-/// So many requests share a write to the journal.
-const AT_ONCE: usize = 64;
 
 /// The random number of a command or plan.
 pub(crate) type Holder = u64;
@@ -243,10 +240,4 @@ pub(crate) async fn fence_and_release(
     run_together(steps.collect()).await;
     all.retain(handle, holder, exists).await;
     fenced
-}
-
-/// The results are in the order of their completion.
-pub(crate) async fn run_together<F: Future>(steps: Vec<F>) -> Vec<F::Output> {
-    let running = futures::stream::iter(steps).buffer_unordered(AT_ONCE);
-    running.collect().await
 }

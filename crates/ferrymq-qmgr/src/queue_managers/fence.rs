@@ -1,8 +1,8 @@
 //! A queue that was closed for a command whose outcome is unknown must stay closed until that command can no longer be applied.
 //! An empty `ALTER` of the queue makes it fail (9014).
 
-use ferrymq_metadata::{PlanWriter, ProposeError};
-use ferrymq_objects::{Action, Attributes, Command, ObjectKind, QueueManager};
+use ferrymq_metadata::{PlanWriter, Preconditions, ProposeError};
+use ferrymq_objects::{Action, Attributes, Command, ObjectKind, Queue, QueueManager};
 use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
 
 use super::QueueManagers;
@@ -30,16 +30,23 @@ pub(super) async fn fence_queues(
     let has_plans = host.metadata().definitions().command_version >= Command::VERSION_OF_PLANS;
     for some in queues.chunks(if has_plans { FENCED_AT_ONCE } else { 1 }) {
         loop {
-            let fenced = match some {
-                [one] => queue_managers.alter(handle.name(), empty_alter(one)).await,
-                _ => Box::pin(fence_together(queue_managers, handle.name(), some)).await,
+            // A queue whose deletion has won refuses its fence, and needs none.
+            let definitions = host.metadata().definitions();
+            let objects = definitions.queue_managers.get(handle.name());
+            let exists = |queue: &&QueueName| {
+                matches!(
+                    objects.and_then(|it| it.queues.get(*queue)),
+                    Some(Queue::Local(_))
+                )
             };
-            let is_decided = !matches!(
-                fenced,
-                Err(ReasonCode::NO_QUORUM | ReasonCode::IN_DOUBT | ReasonCode::STOPPING)
-            );
+            let remaining = Vec::from_iter(some.iter().filter(exists));
+            let fenced = match remaining.as_slice() {
+                [] => Ok(()),
+                [one] => queue_managers.alter(handle.name(), empty_alter(one)).await,
+                all => Box::pin(fence_together(queue_managers, handle.name(), all)).await,
+            };
             // If a deletion won, the engine must hear of it first.
-            if is_decided && queue_managers.wait_served(host.applied()).await {
+            if fenced.is_ok() && queue_managers.wait_served(host.applied()).await {
                 break;
             }
             if host.pause().await.is_err() || handle.ended().is_cancelled() {
@@ -60,32 +67,30 @@ pub(super) async fn fence_queues(
 async fn fence_together(
     queue_managers: &QueueManagers,
     name: &QueueManagerName,
-    queues: &[QueueName],
+    queues: &[&QueueName],
 ) -> Result<(), ReasonCode> {
     let host = queue_managers.host();
     let reason = |error: ProposeError| error.reason();
-    let mut queues = Vec::from_iter(queues);
-    loop {
-        let definitions = host.metadata().definitions();
-        let objects = definitions.queue_managers.get(name);
-        queues.retain(|queue| objects.is_some_and(|it| it.queues.contains_key(*queue)));
-        let request = ids::random().map_err(|failure| failure.reason)?;
-        let (mut writer, now) = (PlanWriter::new().map_err(reason)?, host.clock().now());
-        for queue in &queues {
-            let command = Command::new(name.clone(), now, request, None, empty_alter(queue));
-            writer.push(&command).map_err(reason)?;
-        }
-        let Some(plan) = writer.finish(0).map_err(reason)? else {
-            return Ok(());
-        };
-        let outcome = host.metadata().propose_plan(&plan).await.map_err(reason)?;
-        if !queue_managers.wait_served(outcome.index()).await {
-            return Err(ReasonCode::IN_DOUBT);
-        }
-        match outcome.refusal() {
-            // The deletion has won.
-            Some((position, _)) if *position < queues.len() => queues.remove(*position),
-            Some(_) | None => return Ok(()),
-        };
+    let request = ids::random().map_err(|failure| failure.reason)?;
+    let (mut writer, now) = (PlanWriter::new().map_err(reason)?, host.clock().now());
+    for queue in queues {
+        let command = Command::new(name.clone(), now, request, None, empty_alter(queue));
+        writer.push(&command).map_err(reason)?;
     }
+    let Some(plan) = writer.finish(0).map_err(reason)? else {
+        return Ok(());
+    };
+    let outcome = host
+        .metadata()
+        .propose_plan(&plan, &Preconditions::default())
+        .await;
+    let outcome = outcome
+        .map_err(reason)?
+        .map_err(|_| ReasonCode::CHANGED_MEANWHILE)?;
+    if !queue_managers.wait_served(outcome.index()).await {
+        return Err(ReasonCode::IN_DOUBT);
+    }
+    outcome
+        .refusal()
+        .map_or(Ok(()), |(_, error)| Err(error.reason()))
 }

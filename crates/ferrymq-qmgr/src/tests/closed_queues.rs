@@ -163,3 +163,83 @@ async fn regression_a_plan_is_refused_if_what_it_was_checked_against_changes() {
         rig.stop().await;
     }
 }
+
+async fn run_on(rig: &Rig, member: usize, command: &str, as_plan: bool) -> bool {
+    let (server, seen) = (rig.server(), commands::EVERYTHING);
+    let local = &server.queue_managers().all_local().remove(member);
+    if !as_plan {
+        return Box::pin(commands::run(server, local, command, "rig", None, seen))
+            .await
+            .is_done();
+    }
+    let call = PlanCall {
+        server,
+        local,
+        commands: &[command.to_owned()],
+        who: "rig",
+        asker: None,
+        seen,
+    };
+    call.apply(&CancellationToken::new()).await.is_ok()
+}
+
+#[tokio::test]
+async fn regression_a_deletion_beside_a_join_strands_no_message() {
+    let rig = Rig::uniform("").await;
+    for round in 0..16 {
+        // QM3 joins. The message is on one side, and the deletion comes from the other.
+        let (holder, deleter) = [("QM3", 0), ("QM1", 2)][round % 2];
+        let queue = format!("Q{round}");
+        assert!(run_on(&rig, 0, &format!("DEFINE QLOCAL({queue})"), false).await);
+        assert!(run_on(&rig, 2, "ALTER QMGR UNICLUS('')", false).await);
+        let mut session = rig.session_on(holder, "ALICE").await;
+        assert_eq!(session.call(Call::Put(put(&queue, "x"))).await, 0);
+        let join = async {
+            for _ in 0..round / 4 * 20 {
+                tokio::task::yield_now().await;
+            }
+            assert!(run_on(&rig, 2, "ALTER QMGR UNICLUS(G)", false).await);
+        };
+        let delete = format!("DELETE QLOCAL({queue})");
+        tokio::join!(
+            Box::pin(join),
+            Box::pin(run_on(&rig, deleter, &delete, round % 4 > 1))
+        );
+        let caller = rig.connect_to(holder, "ALICE").await.unwrap();
+        assert!(
+            matches!(caller.get(get(&queue), || false).await, Ok(Some(_))),
+            "round {round}"
+        );
+    }
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn regression_of_a_new_subscription_and_the_deletion_of_its_topic_only_one_succeeds() {
+    let rig = Rig::uniform("").await;
+    for round in 0..16 {
+        assert!(
+            run_on(
+                &rig,
+                0,
+                &format!("DEFINE TOPIC(T{round}) TOPICSTR('t{round}')"),
+                false
+            )
+            .await
+        );
+        let subscribe =
+            format!("DEFINE SUB(S{round}) TOPICOBJ(T{round}) DESTCLAS(MANAGED) SUBSCOPE(QMGR)");
+        let delete = async {
+            for _ in 0..round / 4 * 100 {
+                tokio::task::yield_now().await;
+            }
+            run_on(&rig, 0, &format!("DELETE TOPIC(T{round})"), round % 2 == 1).await
+        };
+        let (subscribed, deleted) = tokio::join!(
+            Box::pin(run_on(&rig, 1, &subscribe, round % 4 > 1)),
+            Box::pin(delete)
+        );
+        assert_ne!(subscribed, deleted, "round {round}");
+    }
+    rig.stop().await;
+}

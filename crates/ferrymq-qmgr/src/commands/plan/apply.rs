@@ -1,6 +1,6 @@
 //! Runs a plan: checks it, prepares its subscriptions, closes its queues, and proposes it as one entry of the log.
 
-use ferrymq_metadata::{Plan, ProposeError};
+use ferrymq_metadata::{Dependency, Plan, ProposeError};
 use ferrymq_mqsc::{Answer, without_secrets};
 use ferrymq_objects::OperatorMessage;
 use ferrymq_types::ReasonCode;
@@ -9,7 +9,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::check::{self, Checked, Needs};
 use super::{Failure, PlanCall};
-use crate::commands::{Executor, note};
+use crate::commands::{Executor, attempts, note};
 
 pub(super) async fn run(
     call: &PlanCall<'_>,
@@ -59,7 +59,7 @@ async fn check_and_commit(
         }
         let last = abandoned.run_until_cancelled(Box::pin(check_last(call, &checked)));
         let _turn = last.await.ok_or_else(given_up)??;
-        Box::pin(commit(&executor, &entry, &checked.needs.positions)).await
+        Box::pin(commit(&executor, &entry, &checked)).await
     }
     .await;
     let outcome = committed.as_ref().copied().map_err(Failure::reason);
@@ -83,37 +83,27 @@ async fn check_last<'a>(
         let text = "the queue manager has moved to another node; repeat the command";
         return Err(Failure::whole(ReasonCode::Q_MGR_NOT_AVAILABLE, text));
     }
-    let mut turn = None;
-    if checked.needs.sets_channel_rules {
-        turn = Some(call.server.security().rule_changes().await);
+    if checked
+        .needs
+        .dependencies
+        .contains_key(&Dependency::ChannelRules)
+    {
+        return Ok(Some(call.server.security().rule_changes().await));
     }
-    let now = Box::pin(call.server.host().metadata().current()).await;
-    let now = now.map_err(|error| Failure::whole(error.reason(), error.to_string()))?;
-    let Some(what) = checked.outdated_by(call.local.handle.name(), &now) else {
-        return Ok(turn);
-    };
-    let message = OperatorMessage {
-        id: "FMQ8051E",
-        text: format!(
-            "The {what} were changed while the plan was checked. Repeat the command if it still applies."
-        ),
-    };
-    Err(Failure::at(
-        0,
-        Answer::message(&message, ReasonCode::CHANGED_MEANWHILE),
-    ))
+    Ok(None)
 }
 
 /// Returns the index of the plan, once the queue manager has it.
-async fn commit(
-    executor: &Executor<'_>,
-    entry: &Plan,
-    positions: &[usize],
-) -> Result<u64, Failure> {
-    let server = executor.server;
-    let outcome = Box::pin(server.host().metadata().propose_plan(entry)).await?;
+async fn commit(executor: &Executor<'_>, entry: &Plan, checked: &Checked) -> Result<u64, Failure> {
+    let (server, needs) = (executor.server, &checked.needs);
+    let preconditions = checked.preconditions(executor.name());
+    let outcome = Box::pin(server.host().metadata().propose_plan(entry, &preconditions)).await?;
+    let outcome = outcome.map_err(|changed| {
+        let position = needs.dependencies.get(&changed).copied();
+        Failure::at(position.unwrap_or_default(), attempts::outdated(&changed))
+    })?;
     if let Some((refused, error)) = outcome.refusal() {
-        let position = positions.get(*refused).copied().unwrap_or_default();
+        let position = needs.positions.get(*refused).copied().unwrap_or_default();
         return Err(Failure::at(position, Answer::refused(error)));
     }
     let (index, queue_managers) = (outcome.index(), server.queue_managers());

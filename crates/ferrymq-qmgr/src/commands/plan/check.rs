@@ -1,14 +1,15 @@
 //! Finds the commands of a plan that would be refused, and collects what the others need. It changes a copy of the definitions, and
 //! only reads the state of queues, channels and subscriptions.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ferrymq_engine::FALLBACK_QUEUE;
-use ferrymq_metadata::{Plan, PlanWriter, ProposeError};
+use ferrymq_metadata::{Dependency, Plan, PlanWriter, Preconditions, ProposeError};
 use ferrymq_mqsc::{Answer, Statement};
 use ferrymq_objects::{
     Action, Applied, CommandError, DefinitionKey, Definitions, DeleteKind, KeptKind, KeptName,
-    ObjectKind, QueueManager, RETAINED_QUEUE, changed_keys,
+    ObjectKind, QueueManager, RETAINED_QUEUE,
 };
 use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
 
@@ -17,9 +18,14 @@ use super::late::{LateCheck, LateChecks};
 use super::{Failure, PlanCall, Refusals};
 use crate::commands::defined_subscriptions::{Prepared, Wanted};
 use crate::commands::in_use::{self, Resting};
-use crate::commands::{Executor, dead_letters, managed_queues, not_proposed, rights, topics};
+use crate::commands::{
+    Executor, attempts, dead_letters, managed_queues, not_proposed, rights, topics,
+};
 
 const SUBSCRIPTION: ObjectKind = ObjectKind::Kept(KeptKind::Subscription);
+
+/// The leader reads all subscriptions for each. A plan with more depends on all topic objects instead.
+const NAMED_DEPENDENCIES_MAX: usize = 16;
 
 /// The commands of a plan that have passed.
 pub(super) struct Checked {
@@ -32,45 +38,8 @@ pub(super) struct Checked {
 }
 
 impl Checked {
-    /// What the checks relied on and is different in `now`. The entry itself only protects the definitions that it overwrites.
-    pub(super) fn outdated_by(
-        &self,
-        me: &QueueManagerName,
-        now: &Definitions,
-    ) -> Option<&'static str> {
-        let cluster_of =
-            |all: &Definitions| all.queue_managers.get(me)?.attributes.uniform_cluster();
-        let clusters = [cluster_of(&self.before), cluster_of(&self.after)];
-        let reached = |all: &Definitions| {
-            let mut found = all.queue_managers.clone();
-            found.retain(|name, it| {
-                let cluster = it.attributes.uniform_cluster();
-                name == me || (cluster.is_some() && clusters.contains(&cluster))
-            });
-            found
-        };
-        let (old, new) = (reached(&self.before), reached(now));
-        let needs = &self.needs;
-        let may_end = needs.late.may_end_subscriptions();
-        let has_other_members =
-            !old.keys().eq(new.keys()) || cluster_of(now) != cluster_of(&self.before);
-        let has_other_topics = || {
-            old.values().zip(new.values()).any(|(old, new)| {
-                changed_keys(&old.kept, &new.kept)
-                    .any(|it| matches!(it.kind(), KeptKind::Topic | KeptKind::Subscription))
-            })
-        };
-        let [old_rules, new_rules] =
-            [&old, &new].map(|all| all.get(me).map(|it| &it.channel_rules));
-        if (needs.asks_members || may_end) && has_other_members {
-            Some("members of the uniform cluster")
-        } else if may_end && has_other_topics() {
-            Some("subscriptions or topics")
-        } else if needs.sets_channel_rules && old_rules != new_rules {
-            Some("CHLAUTH records")
-        } else {
-            None
-        }
+    pub(super) fn preconditions(&self, me: &QueueManagerName) -> Preconditions {
+        Preconditions::new(&self.before, me, self.needs.dependencies.keys().cloned())
     }
 
     pub(super) async fn late_refusals(&self, call: &PlanCall<'_>) -> Refusals {
@@ -89,9 +58,8 @@ pub(super) struct Needs {
     pub(super) positions: Vec<usize>,
     pub(super) queues: IdleQueues,
     pub(super) late: LateChecks,
-    pub(super) sets_channel_rules: bool,
-    /// Whether a queue or channel must be unused on every member.
-    asks_members: bool,
+    /// Each with the position of the first command that has it.
+    pub(super) dependencies: BTreeMap<Dependency, usize>,
     pub(super) new_subscriptions: Vec<Applied>,
     pub(super) sets_uniform_cluster: bool,
     pub(super) for_dead_letters: Vec<Action>,
@@ -100,13 +68,22 @@ pub(super) struct Needs {
 }
 
 impl Needs {
+    fn add_dependency(&mut self, position: usize, mut dependency: Dependency) {
+        if self.dependencies.len() >= NAMED_DEPENDENCIES_MAX {
+            dependency = dependency.without_name();
+        }
+        self.dependencies.entry(dependency).or_insert(position);
+    }
+
     fn add(&mut self, position: usize, action: Action, applied: Applied) {
         self.positions.push(position);
         if let Some(name) = new_queue(&action) {
             self.late.add_new_queue(position, name);
         }
         match action.key() {
-            Some(DefinitionKey::ChannelRules(_)) => self.sets_channel_rules = true,
+            Some(DefinitionKey::ChannelRules(_)) => {
+                self.add_dependency(position, Dependency::ChannelRules)
+            }
             Some(DefinitionKey::Object(_, name)) if managed_queues::may_delete(&action) => {
                 self.late.add_ending(position, name);
             }
@@ -232,15 +209,15 @@ impl Check<'_> {
         let after = self.definitions.known_by(self.executor.name());
         let after = after.unwrap_or_else(|| self.before.clone());
         let position = |index: usize| positions.get(index).copied().unwrap_or_default();
-        for fellow in self.new_fellows() {
+        for member in self.members_of_joined_cluster() {
             let taken = wanted.iter().enumerate().find(|(_, (name, terms))| {
                 let key = KeptName::new(KeptKind::Subscription, name);
-                terms.hears_others && key.is_ok_and(|key| fellow.kept.contains_key(&key))
+                terms.hears_others && key.is_ok_and(|key| member.kept.contains_key(&key))
             });
             if let Some((index, (name, _))) = taken {
                 return Err((
                     position(index),
-                    topics::exists_on(&fellow.attributes.name, name),
+                    topics::exists_on(&member.attributes.name, name),
                 ));
             }
         }
@@ -265,6 +242,9 @@ impl Check<'_> {
             sets_retained_queue(&action) && executor.is_dynamic(RETAINED_QUEUE).await?.is_some();
         let subscription = Box::pin(executor.wanted_terms(&action, &objects)).await?;
         Box::pin(self.check_unused(position, &action, &objects)).await?;
+        for dependency in attempts::dependencies(&objects, &action) {
+            self.needs.add_dependency(position, dependency);
+        }
         drop(objects);
 
         let command = self.executor.command(action)?;
@@ -283,7 +263,7 @@ impl Check<'_> {
     }
 
     /// The members of a uniform cluster that the plan has joined so far. The queue manager cannot ask them yet.
-    fn new_fellows(&self) -> Vec<&Arc<QueueManager>> {
+    fn members_of_joined_cluster(&self) -> Vec<&Arc<QueueManager>> {
         let me = self.executor.name();
         let own = self.definitions.queue_managers.get(me);
         let cluster = own.and_then(|it| it.attributes.uniform_cluster());
@@ -299,7 +279,9 @@ impl Check<'_> {
 
     fn refusal(&self, error: &CommandError) -> Answer {
         let mut answer = Answer::refused(error);
-        if matches!(error, CommandError::Exists { .. }) && !self.new_fellows().is_empty() {
+        if matches!(error, CommandError::Exists { .. })
+            && !self.members_of_joined_cluster().is_empty()
+        {
             let advice = "FMQ8309I: The plan joins a uniform cluster, which may have it. Run ALTER QMGR UNICLUS first, and then apply the file.";
             answer.lines.push(advice.to_owned());
         }
@@ -333,9 +315,8 @@ impl Check<'_> {
         objects: &QueueManager,
     ) -> Result<(), Box<Answer>> {
         let (executor, definitions) = (&self.executor, &self.definitions);
-        let others = |name: &str| executor.others_in(definitions, action, name);
+        let others = |name: &str| executor.others(definitions, action, name);
         let mut later = |check| {
-            self.needs.asks_members = true;
             self.needs.late.add(position, check);
             Ok(())
         };
@@ -368,7 +349,6 @@ impl Check<'_> {
             executor.check_idle(&queue, &others).await?;
             return Err(Answer::failed(ReasonCode::OBJECT_IN_USE, queue.as_str()).into());
         }
-        self.needs.asks_members = true;
         self.needs.queues.add(position, queue, others);
         Ok(())
     }

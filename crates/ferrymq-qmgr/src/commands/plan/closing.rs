@@ -12,8 +12,9 @@ use super::{Failure, Refusals};
 use crate::commands::Executor;
 use crate::commands::in_use::ClosedQueue;
 use crate::commands::members::{self, Others};
+use crate::concurrency::run_together;
 use crate::engine_thread::handle::{QueueManagerHandle, unexpected};
-use crate::queue_managers::closed_queues::{Holder, run_together};
+use crate::queue_managers::closed_queues::Holder;
 use crate::replication::MemberCall;
 
 /// Fails with 2055 if the queue has messages, or else with 2042 if it is open.

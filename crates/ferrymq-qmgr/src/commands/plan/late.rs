@@ -10,7 +10,7 @@ use ferrymq_types::QueueName;
 use super::Refusals;
 use crate::commands::Executor;
 use crate::commands::members::Others;
-use crate::queue_managers::closed_queues::run_together;
+use crate::concurrency::run_together;
 
 pub(super) enum LateCheck {
     ChannelUnused(String, Others),

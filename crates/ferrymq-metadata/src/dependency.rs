@@ -1,0 +1,119 @@
+//! The parts of the definitions on which a command's checks can depend, and their digests.
+
+use ferrymq_objects::{AttributeValue, DefinitionKey, Definitions, KeptKind, KeptObject};
+use ferrymq_types::QueueManagerName;
+use xxhash_rust::xxh3::Xxh3;
+
+/// A part of the definitions that a command's checks have read. An empty name stands for all topic objects.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Dependency {
+    /// Which queue managers are in which uniform cluster.
+    Members,
+    /// Whether a topic object exists, and its topic string.
+    Topic(String),
+    /// The subscriptions that name a topic object, on the queue manager and on members of uniform clusters.
+    TopicUsers(String),
+    /// The queue manager's CHLAUTH records.
+    ChannelRules,
+}
+
+impl std::fmt::Display for Dependency {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Members => f.write_str("the members of a uniform cluster"),
+            Self::Topic(name) if name.is_empty() => f.write_str("the topic objects"),
+            Self::Topic(name) => write!(f, "TOPIC({name})"),
+            Self::TopicUsers(name) if name.is_empty() => f.write_str("the subscriptions"),
+            Self::TopicUsers(name) => write!(f, "the subscriptions of TOPIC({name})"),
+            Self::ChannelRules => f.write_str("the CHLAUTH records"),
+        }
+    }
+}
+
+fn text<'a>(object: &'a KeptObject, keyword: &str) -> &'a str {
+    let value = object.kept.get(keyword).and_then(AttributeValue::as_str);
+    value.unwrap_or_default()
+}
+
+impl Dependency {
+    /// The same for all topic objects.
+    #[must_use]
+    pub fn without_name(mut self) -> Self {
+        if let Self::Topic(name) | Self::TopicUsers(name) = &mut self {
+            name.clear();
+        }
+        self
+    }
+
+    pub(crate) fn kind_and_name(&self) -> (&'static str, &str) {
+        match self {
+            Self::Members => ("members", ""),
+            Self::Topic(name) => ("topic", name),
+            Self::TopicUsers(name) => ("topic users", name),
+            Self::ChannelRules => ("channel rules", ""),
+        }
+    }
+
+    pub(crate) fn read(kind: &str, name: String) -> Option<Self> {
+        let all = [
+            Self::Members,
+            Self::Topic(name.clone()),
+            Self::TopicUsers(name),
+            Self::ChannelRules,
+        ];
+        all.into_iter().find(|it| it.kind_and_name().0 == kind)
+    }
+
+    /// Nodes of different releases compare it, so it must stay the same.
+    pub(crate) fn digest(&self, definitions: &Definitions, me: &QueueManagerName) -> u64 {
+        let mut digest = Xxh3::new();
+        let mut add = |words: &[&str]| {
+            for word in words {
+                digest.update(word.as_bytes());
+                digest.update(&[0]);
+            }
+        };
+        let wanted = self.kind_and_name().1.trim();
+        let is_wanted = |topic: &str| !topic.is_empty() && (wanted.is_empty() || topic == wanted);
+        for (name, objects) in &definitions.queue_managers {
+            let cluster = objects.attributes.uniform_cluster();
+            match (self, cluster) {
+                (Self::Members, Some(cluster)) => {
+                    let id = hex::encode(objects.attributes.id.as_bytes());
+                    add(&[name.as_str(), &id, cluster.as_str()]);
+                }
+                (Self::Topic(_), _) if name == me => {
+                    for (key, topic) in &objects.kept {
+                        if key.kind() == KeptKind::Topic && is_wanted(key.as_str()) {
+                            add(&[key.as_str(), text(topic, "TOPICSTR")]);
+                        }
+                    }
+                }
+                (Self::TopicUsers(_), cluster) if name == me || cluster.is_some() => {
+                    for user in KeptObject::subscriptions(objects) {
+                        let topic = text(user, "TOPICOBJ").trim();
+                        if is_wanted(topic) {
+                            add(&[
+                                name.as_str(),
+                                user.name.as_str(),
+                                topic,
+                                text(user, "TOPICSTR"),
+                            ]);
+                        }
+                    }
+                }
+                (Self::ChannelRules, _) if name == me => {
+                    for profile in objects.channel_rules.keys() {
+                        let last = objects
+                            .changes
+                            .get(&DefinitionKey::ChannelRules(profile.clone()));
+                        add(&[profile, &last.map_or(0, |it| it.index).to_string()]);
+                    }
+                }
+                _ => {}
+            }
+        }
+        digest.digest()
+    }
+}
