@@ -5,8 +5,8 @@
 //! to the most: at each step, the record that decides for an object is the one that decided before, or the one that decides afterwards.
 //! Queues and channels appear only after the records that protect them, and are deleted before those.
 //!
-//! New CHLAUTH records of one profile keep their order, because exports show it and release 0.2.0 breaks ties by it. So a stop among
-//! them can leave a wide record without its exception.
+//! New CHLAUTH records of one profile keep their order, because exports show it and release 0.2.0 breaks ties by it.
+//! [`crate::check_partial_runs`] finds the plans for which this order is not enough.
 
 use core::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
@@ -104,7 +104,7 @@ impl Placed {
     }
 }
 
-const fn record(change: &Change) -> Option<(&AuthorityProfile, &Entity)> {
+pub(crate) const fn record(change: &Change) -> Option<(&AuthorityProfile, &Entity)> {
     match &change.definition().subject {
         Subject::Authority { profile, entity } => Some((profile, entity)),
         Subject::QueueManager | Subject::Object { .. } | Subject::ChannelRule { .. } => None,

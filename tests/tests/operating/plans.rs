@@ -239,6 +239,23 @@ SET CHLAUTH(IN) TYPE(ADDRESSMAP) ADDRESS('10.*') USERSRC(NOACCESS)
 DELETE QLOCAL(GONE)";
 
 #[test]
+fn regression_a_file_with_an_unsafe_part_is_refused_until_the_upgrade_is_confirmed() {
+    let home = Home::new();
+    let node = Node::upgraded(&home);
+    node.define(&[OLD]);
+    let (before, file) = (export(&node), home.file("file", NEW));
+    for option in ["--dry-run", "--yes"] {
+        assert_has(
+            &node.check(&["config", "apply", &file, option], 3).1,
+            "FMQ8311E",
+        );
+    }
+    assert_eq!(export(&node), before);
+    node.check(&["cluster", "upgrade", "--confirm"], 0);
+    node.check(&["config", "apply", &file, "--yes"], 0);
+}
+
+#[test]
 fn regression_a_crash_at_any_write_leaves_the_whole_file_or_none_of_it() {
     let home = Home::new();
     let node = Node::dev(&home);

@@ -18,6 +18,7 @@ mod importing;
 mod kept;
 mod odd_forms;
 mod parsing;
+mod partial_plans;
 mod planning;
 mod queue_names;
 mod redelivery;

@@ -20,7 +20,7 @@ SET CHLAUTH('IN') TYPE(BLOCKUSER) USERLIST('x')
 SET AUTHREC PROFILE(A) OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET,PUT)
 ";
 
-fn queue_manager(script: &str) -> Rehearsal {
+pub(super) fn queue_manager(script: &str) -> Rehearsal {
     let mut found = Rehearsal::new();
     for command in read_script(script) {
         let judgement = found.judge(&command);
@@ -30,7 +30,7 @@ fn queue_manager(script: &str) -> Rehearsal {
 }
 
 /// Runs the commands of a plan, each as its text.
-fn make(rehearsal: &mut Rehearsal, changes: &[Change]) {
+pub(super) fn make(rehearsal: &mut Rehearsal, changes: &[Change]) {
     for statement in changes.iter().flat_map(Change::statements) {
         let text = statement.to_string();
         let action = parse(&text).unwrap().action().unwrap();

@@ -48,7 +48,14 @@ pub(super) async fn run(
             break unchecked;
         }
     };
-    for remark in unchecked.iter().filter(|_| dry_run) {
+    // The node says so if it cannot take the plan whole, unless it is too old to check one.
+    let is_stepwise = unchecked
+        .as_ref()
+        .is_none_or(|all| all.iter().any(|it| it.starts_with("FMQ8310W")));
+    if is_stepwise && !plan.0.iter().any(Step::blocks) {
+        stepwise::refuse_if_unsafe(&mut plan, &before)?;
+    }
+    for remark in unchecked.iter().flatten().filter(|_| dry_run) {
         invocation.output.remark(remark);
     }
     if invocation.output.is_text() {
@@ -147,16 +154,16 @@ impl Plan {
             .ok_or(ClientError::UnexpectedAnswer)
     }
 
-    /// Returns what the check has left out.
+    /// Returns what the check has left out, or `None` if the node cannot check a plan.
     async fn check(
         &mut self,
         invocation: &Invocation,
         connected: &Connected,
         based_on: u64,
-    ) -> Result<Vec<String>, Failure> {
+    ) -> Result<Option<Vec<String>>, Failure> {
         let (steps, statements) = self.statements();
         if steps.is_empty() {
-            return Ok(Vec::new());
+            return Ok(Some(Vec::new()));
         }
         let commands = statements.iter().map(ToString::to_string).collect();
         let client = client_for_plan(invocation, connected, steps.len());
@@ -168,12 +175,12 @@ impl Plan {
             invocation.output.remark(
                 "warning: the node's release cannot check a plan, so it may still refuse a change",
             );
-            return Ok(Vec::new());
+            return Ok(None);
         };
         for (index, answer) in report.refusals {
             self.step(steps.get(index))?.refusal = Some(answer);
         }
-        Ok(report.remarks)
+        Ok(Some(report.remarks))
     }
 
     /// The steps, not refused so far, that would open a queue that stays.

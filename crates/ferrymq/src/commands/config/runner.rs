@@ -85,9 +85,14 @@ impl Runner {
 
     /// Replaces the commands that have not been sent. The new ones may overwrite what the earlier ones changed.
     pub(super) fn continue_with(&mut self, pending: VecDeque<Statement>) {
-        self.overwritten
-            .extend(pending.iter().filter_map(|it| it.action()?.key()));
+        self.send_singly(&pending);
         self.pending = pending;
+    }
+
+    /// Keeps these commands out of batches, so that the caller has all answers up to theirs before a later one runs.
+    pub(super) fn send_singly<'a>(&mut self, commands: impl IntoIterator<Item = &'a Statement>) {
+        self.overwritten
+            .extend(commands.into_iter().filter_map(|it| it.action()?.key()));
     }
 
     pub(super) async fn next_answer(

@@ -1,7 +1,9 @@
 //! Applies a plan command by command, for a cluster that cannot take it whole: one of release 0.2.0, or one whose upgrade is not
-//! confirmed. After a refusal the earlier commands are undone. A run that is cut off leaves the beginning of the plan.
+//! confirmed. After a refusal the earlier commands are undone. A run that is cut off leaves the beginning of the plan, so a plan
+//! is refused if that could expose messages.
 
-use ferrymq_mqsc::{Change, Rehearsal};
+use ferrymq_client::admin_wire::RunMqscResponse;
+use ferrymq_mqsc::{Change, Rehearsal, check_partial_runs};
 use ferrymq_types::ReasonCode;
 
 use super::Plan;
@@ -12,6 +14,32 @@ use crate::invocation::{Connected, Invocation};
 use crate::output::plural;
 
 const REMEDY: &str = "`config diff` shows the rest, and repeating the command applies it";
+
+/// The changes that are not refused, and the indexes of their steps.
+fn open_changes(plan: &Plan) -> (Vec<usize>, Vec<Change>) {
+    let open = plan
+        .0
+        .iter()
+        .enumerate()
+        .filter(|(_, it)| it.refusal.is_none());
+    open.map(|(index, it)| (index, it.change.clone())).unzip()
+}
+
+/// Refuses a change that must not remain without a later one.
+pub(super) fn refuse_if_unsafe(plan: &mut Plan, before: &Rehearsal) -> Result<(), Failure> {
+    let (steps, changes) = open_changes(plan);
+    if let Err((first, second)) = check_partial_runs(before.queue_manager(), &changes) {
+        let other = plan.step(steps.get(second))?.change.definition().title();
+        plan.step(steps.get(first))?.refusal = Some(RunMqscResponse {
+            reason: ReasonCode::NODES_TOO_OLD.get(),
+            lines: vec![format!(
+                "FMQ8311E: This cluster makes the changes one by one, and an interruption before that of {other} could expose or lose messages. Upgrade all nodes and run `ferrymq cluster upgrade --confirm`, or make one of the two changes with `ferrymq mqsc` first."
+            )],
+            ..RunMqscResponse::default()
+        });
+    }
+    Ok(())
+}
 
 /// Fails only if a part of the plan may remain applied.
 pub(super) async fn execute(
@@ -28,6 +56,15 @@ pub(super) async fn execute(
         );
     }
     let mut runner = Runner::new(connected, based_on, statements.into());
+    let (_, changes) = open_changes(plan);
+    if let Ok(Some(last_narrowing)) = check_partial_runs(before.queue_manager(), &changes) {
+        runner.send_singly(
+            &changes
+                .get(last_narrowing)
+                .map(Change::statements)
+                .unwrap_or_default(),
+        );
+    }
     let (mut inverses, mut is_blocked) = (Vec::new(), false);
     // For Ctrl-C and a timeout.
     invocation.done = Some(format!("the file may be partly applied; {REMEDY}"));

@@ -1,0 +1,174 @@
+//! Which plans may run command by command.
+
+use std::collections::BTreeSet;
+
+use ferrymq_authority::{Applicant, Identity, User, admit, check_user, rights};
+use ferrymq_objects::{AuthorityObject, QueueManager};
+
+use super::planning::{make, queue_manager};
+use crate::{check_partial_runs, plan, propose, read_script};
+
+const BASE: &str = "ALTER QMGR AUTHREC(ENABLED)\nDEFINE QLOCAL(OPEN)\nDEFINE QLOCAL(PAY.SECRET)\n";
+
+/// Each definition, with the endings that it can have. It can also be missing.
+fn choices() -> Vec<(String, &'static [&'static str])> {
+    let mut all: Vec<(String, &[&str])> = vec![
+        ("DEFINE QLOCAL(PAY.NEW)".into(), &["", "MAXDEPTH(1)"]),
+        (
+            "DEFINE QALIAS(WAY)".into(),
+            &["TARGET(OPEN)", "TARGET(PAY.SECRET)", "TARGET(PAY.NEW)"],
+        ),
+        (
+            "DEFINE CHANNEL(APP)".into(),
+            &["CHLTYPE(SVRCONN)", "CHLTYPE(SVRCONN) HBINT(1)"],
+        ),
+    ];
+    for profile in ["**", "PAY.*", "PAY.NEW", "WAY"] {
+        for group in ["g", "h"] {
+            let record =
+                format!("SET AUTHREC PROFILE('{profile}') OBJTYPE(QUEUE) GROUP('{group}')");
+            all.push((record, &["AUTHADD(NONE)", "AUTHADD(GET)", "AUTHADD(PUT)"]));
+        }
+    }
+    for profile in ["A*", "APP"] {
+        let users = format!("SET CHLAUTH('{profile}') TYPE(BLOCKUSER)");
+        all.push((users, &["USERLIST('g')", "USERLIST('h')"]));
+        for address in ["192.0.2.*", "192.0.2.1"] {
+            let rule = format!("SET CHLAUTH('{profile}') TYPE(ADDRESSMAP) ADDRESS('{address}')");
+            all.push((
+                rule,
+                &[
+                    "USERSRC(CHANNEL)",
+                    "USERSRC(NOACCESS)",
+                    "USERSRC(NOACCESS) WARN(YES)",
+                ],
+            ));
+        }
+    }
+    all
+}
+
+/// Who can do what, from which host, with the messages of which local queue.
+fn reach(objects: &QueueManager) -> BTreeSet<String> {
+    let mut found = BTreeSet::new();
+    for (name, host) in ["g", "h", "gh"]
+        .into_iter()
+        .flat_map(|it| [(it, 1), (it, 2)])
+    {
+        let applicant = Applicant {
+            channel: "APP",
+            address: [192, 0, 2, host].into(),
+            certificate: None,
+            issuer: None,
+            identity: Identity::Client(name),
+        };
+        if !objects.channels.keys().any(|it| it.as_str() == "APP")
+            || admit(objects, &applicant).is_err()
+            || check_user(objects, "APP", name, false).is_err()
+        {
+            continue;
+        }
+        let user = User {
+            name: name.to_owned(),
+            groups: name.chars().map(String::from).collect(),
+            administrator: false,
+        };
+        for queue in objects
+            .queues
+            .keys()
+            .filter(|it| !it.as_str().starts_with("SYSTEM."))
+        {
+            if let Ok((target, _)) = objects.resolve_for_input(queue) {
+                let all = rights(objects, &user, AuthorityObject::Queue, queue.as_str());
+                found.extend(
+                    all.iter()
+                        .map(|it| format!("{name} {host} {it:?} {}", target.base.name)),
+                );
+            }
+        }
+    }
+    found
+}
+
+#[test]
+fn regression_no_part_of_an_accepted_plan_exposes_a_queue() {
+    let mut state = 1_u64;
+    let mut draw = |below: usize| {
+        state = state
+            .wrapping_mul(6_364_136_223_846_793_005)
+            .wrapping_add(1);
+        usize::try_from(state >> 33).unwrap() % below
+    };
+    let (mut accepted, mut exposing) = (0, 0);
+    for _ in 0..400 {
+        let mut scripts = [BASE.to_owned(), BASE.to_owned()];
+        for (start, endings) in choices() {
+            let first = draw(endings.len() + 1);
+            let second = if draw(3) == 0 {
+                draw(endings.len() + 1)
+            } else {
+                first
+            };
+            for (script, choice) in scripts.iter_mut().zip([first, second]) {
+                script.extend(endings.get(choice).map(|end| format!("{start} {end}\n")));
+            }
+        }
+        let [mut now, after] = scripts.each_ref().map(|it| queue_manager(it));
+        let allowed = &reach(now.queue_manager()) | &reach(after.queue_manager());
+        let changes = plan(now.queue_manager(), after.queue_manager(), |_| true);
+        let is_accepted = check_partial_runs(now.queue_manager(), &changes).is_ok();
+        let exposes = changes.chunks(1).any(|change| {
+            make(&mut now, change);
+            !reach(now.queue_manager()).is_subset(&allowed)
+        });
+        assert!(!(is_accepted && exposes), "{}", scripts.join("\n"));
+        accepted += usize::from(is_accepted && changes.len() > 1);
+        exposing += usize::from(exposes);
+    }
+    assert!(accepted > 80 && exposing > 10, "{accepted} {exposing}");
+}
+
+#[test]
+fn everyday_files_are_accepted_and_a_refusal_names_both_changes() {
+    let before = queue_manager(&format!(
+        "{BASE}DEFINE QALIAS(WAY) TARGET(PAY.SECRET)\nDEFINE QALIAS(DANGLING) TARGET(LATER)
+DEFINE SUB(S) TOPICSTR('s') DEST(OPEN)
+SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET)"
+    ));
+    let check = |script: &str| {
+        let proposal = propose(&before, &read_script(script), false);
+        assert_eq!(proposal.wrong, []);
+        let title = |index: usize| proposal.changes[index].definition().title();
+        let refused = check_partial_runs(before.queue_manager(), &proposal.changes).err();
+        refused.map(|(first, second)| format!("{} {}", title(first), title(second)))
+    };
+    for script in [
+        "ALTER QMGR MAXUMSGS(7)\nDEFINE QLOCAL(A)\nALTER QLOCAL(OPEN) MAXDEPTH(9)\nDEFINE REDELIVERY(A) MAXFAIL(3)",
+        "DEFINE QLOCAL(A)\nALTER QALIAS(WAY) TARGET(A)",
+        "DEFINE QLOCAL(A)\nDEFINE QALIAS(B) TARGET(A)\nDEFINE TOPIC(T) TOPICSTR('t')\nDEFINE SUB(U) TOPICOBJ(T) DEST(A)",
+        "DELETE SUB(S)\nDELETE QALIAS(WAY)\nDELETE QLOCAL(OPEN)\nDEFINE QLOCAL(A)",
+        "DEFINE QLOCAL(BANK) USAGE(XMITQ)\nDEFINE CHANNEL(IN) CHLTYPE(RCVR)
+SET CHLAUTH(IN) TYPE(SSLPEERMAP) SSLPEER('CN=bank') USERSRC(MAP) MCAUSER('bank')
+SET CHLAUTH(IN) TYPE(ADDRESSMAP) ADDRESS('*') USERSRC(NOACCESS)
+SET AUTHREC PROFILE(OPEN) OBJTYPE(QUEUE) PRINCIPAL('bank') AUTHADD(PUT)
+SET AUTHREC PROFILE(BANK) OBJTYPE(QUEUE) GROUP('g') AUTHADD(NONE)",
+    ] {
+        assert_eq!(check(script), None, "{script}");
+    }
+    for (script, pair) in [
+        (
+            "DELETE SUB(S)\nDEFINE SUB(U) TOPICSTR('s') DEST(OPEN)",
+            "SUB('S') SUB('U')",
+        ),
+        (
+            "ALTER QMGR AUTHREC(DISABLED)\nALTER QALIAS(WAY) TARGET(OPEN)",
+            "QMGR QALIAS('WAY')",
+        ),
+        (
+            "DEFINE QLOCAL(LATER)\nALTER QALIAS(WAY) TARGET(OPEN)",
+            "QLOCAL('LATER') QALIAS('WAY')",
+        ),
+    ] {
+        assert_eq!(check(script).as_deref(), Some(pair));
+    }
+}
