@@ -53,6 +53,7 @@ pub(crate) use server::{CommandServer, FailedCommand, ScriptReport};
 
 pub(crate) use channel_status::channel_state;
 pub(crate) use proposal::propose;
+pub(crate) use rights::allows_change;
 pub(crate) use together::run_all;
 
 /// What somebody has seen whose commands say how things are to be, whatever they were.
@@ -391,7 +392,7 @@ impl Executor<'_> {
         &self,
         definitions: &Definitions,
         action: &Action,
-        is_dry_run: bool,
+        dry_run: Option<u64>,
     ) -> Option<Answer> {
         if let Some(nodes) = action.replicas()
             && let Err(why) =
@@ -410,12 +411,12 @@ impl Executor<'_> {
         if joins && let Some(answer) = Box::pin(self.refusal_to_leave(action)).await {
             return Some(answer);
         }
-        Box::pin(self.refusal_of_order_key(definitions, action, is_dry_run)).await
+        Box::pin(self.refusal_of_order_key(definitions, action, dry_run)).await
     }
 
     async fn define_or_alter(&self, action: Action, attempt: &Attempt) -> Answer {
         if let Some(answer) =
-            Box::pin(self.refusal_of_change(&attempt.definitions, &action, false)).await
+            Box::pin(self.refusal_of_change(&attempt.definitions, &action, None)).await
         {
             return answer;
         }

@@ -161,6 +161,8 @@ struct PlanRequest {
 struct PlanResponse {
     #[prost(message, repeated, tag = "2")]
     refusals: Vec<PlanRefusal>,
+    #[prost(string, repeated, tag = "3")]
+    remarks: Vec<String>,
 }
 
 #[derive(Message)]
@@ -427,6 +429,52 @@ async fn a_plan_that_is_cut_short_changes_nothing() {
         let answer = call::<PlanResponse>(&caller, path, PlanRequest { commands, total }).await;
         assert_eq!(answer.is_ok_and(|it| it.refusals.is_empty()), is_applied);
     }
+}
+
+#[tokio::test]
+async fn a_dry_run_warns_exactly_if_its_caller_may_not_apply_the_plan() {
+    let nodes = one_node().await;
+    add_user(&nodes, "reader --role read-only");
+    let reader = Caller::connect(&nodes, 1, None)
+        .await
+        .with_password("reader", PASSWORD);
+    let mut applied = 0;
+    for grant in [
+        "PROFILE(Q) OBJTYPE(QUEUE) AUTHADD(CHG)",
+        "PROFILE('@class') OBJTYPE(QUEUE) AUTHADD(CRT)",
+        "PROFILE('**') OBJTYPE(QUEUE) AUTHADD(ALLADM)",
+        "OBJTYPE(QMGR) AUTHADD(CHG)",
+    ] {
+        run(
+            &nodes,
+            1,
+            &format!("SET AUTHREC {grant} PRINCIPAL('reader')"),
+        )
+        .await;
+        for command in [
+            "ALTER QLOCAL(Q) DESCR('x')",
+            &format!("DEFINE QLOCAL(N{applied})"),
+            "ALTER QMGR DESCR('x')",
+            "ALTER QMGR UNICLUS(U)",
+            "SET CHLAUTH(X) TYPE(BLOCKUSER) USERLIST('x') ACTION(REPLACE)",
+            "SET AUTHREC PROFILE(Q) OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET)",
+        ] {
+            let send = async |method: &str| {
+                let plan = PlanRequest {
+                    commands: vec![command.to_owned()],
+                    total: 1,
+                };
+                call::<PlanResponse>(&reader, &format!("/ferrymq.admin.v1.Plans/{method}"), plan)
+                    .await
+                    .unwrap()
+            };
+            let warnings = send("CheckPlan").await.remarks;
+            let is_applied = send("ApplyPlan").await.refusals.is_empty();
+            assert_eq!(warnings.is_empty(), is_applied, "{command} after {grant}");
+            applied += usize::from(is_applied);
+        }
+    }
+    assert!((5..20).contains(&applied), "{applied}");
 }
 
 #[tokio::test]

@@ -20,8 +20,9 @@ pub(crate) struct ReserveKeyIndex {
     queue: String,
     #[prost(bool, tag = "2")]
     has_one_key: bool,
-    #[prost(bool, tag = "3")]
-    is_dry_run: bool,
+    /// The random number of a dry run.
+    #[prost(uint64, optional, tag = "3")]
+    dry_run: Option<u64>,
 }
 
 impl MemberCall for ReserveKeyIndex {
@@ -49,7 +50,7 @@ impl ReserveKeyIndex {
             depth
         };
         let reserved =
-            memory.reserve_key_index((handle.name().clone(), queue), depth, keys, self.is_dry_run);
+            memory.reserve_key_index((handle.name().clone(), queue), depth, keys, self.dry_run);
         Ok(reserved.err().unwrap_or_default())
     }
 }
@@ -95,7 +96,7 @@ impl Executor<'_> {
         &self,
         definitions: &Definitions,
         action: &Action,
-        is_dry_run: bool,
+        dry_run: Option<u64>,
     ) -> Option<Answer> {
         let objects = self.objects();
         let (queue, key) = new_key(&objects, action)?;
@@ -111,7 +112,7 @@ impl Executor<'_> {
         let call = ReserveKeyIndex {
             queue: queue.to_string(),
             has_one_key: key == LocalQueue::SINGLE_ORDER_KEY,
-            is_dry_run,
+            dry_run,
         };
         let answers = self
             .server

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use ferrymq_authority::{User, grants};
+use ferrymq_authority::{User, grants, records_decide};
 use ferrymq_engine::Failure;
 use ferrymq_mqsc::{Answer, DisplayNoun, RightsQuery, Statement};
 use ferrymq_objects::{
@@ -37,6 +37,19 @@ pub(super) fn check(
     needs.iter().try_for_each(|(object, name, authority)| {
         asker.may(handle, Attempt::Command, (*object, name), &[*authority])
     })
+}
+
+/// Whether authority records allow a change to a user whose role lets them display. Unlike [`check`], it reports no refusal.
+pub(crate) fn allows_change(objects: &QueueManager, user: &User, statement: &Statement) -> bool {
+    let allows = |(object, name, authority): Need| {
+        authority == Authority::Display
+            || ferrymq_authority::rights(objects, user, object, &name).contains(&authority)
+    };
+    records_decide(objects)
+        && !statement
+            .action()
+            .is_some_and(|it| it.sets_uniform_cluster())
+        && needed(statement, objects).into_iter().all(allows)
 }
 
 fn of_queue_manager(authority: Authority) -> Need {

@@ -162,7 +162,7 @@ impl Principal {
     }
 
     /// The user as authority records see it.
-    pub(super) fn to_user(&self) -> User {
+    pub(crate) fn to_user(&self) -> User {
         User {
             name: self.name.clone(),
             groups: self.groups.clone(),

@@ -7,10 +7,12 @@ use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status, Streaming};
 
+use crate::commands::allows_change;
 use crate::commands::plan::{Failure, PlanCall};
 use crate::error::call_error_with;
 use crate::schema::admin::v1 as pb;
 use crate::schema::admin::v1::plans_client::PlansClient;
+use crate::security;
 use crate::services::admin::mqsc::Runner;
 use crate::services::admin::{AdminService, Place, passed_on, run_response};
 use crate::services::server_trait::{apply, grpc_service};
@@ -120,7 +122,39 @@ impl PlansService {
         }
     }
 
-    /// It ignores the caller's authority, so that a reviewer who may only display can check a plan.
+    /// It is only a warning, so that a reviewer who may only display can check a plan.
+    async fn missing_authority(
+        &self,
+        request: &Request<pb::PlanRequest>,
+    ) -> Result<Option<String>, Status> {
+        if self.0.has(request, Permission::Administer)? {
+            return Ok(None);
+        }
+        let (server, plan) = (&self.0.server, request.get_ref());
+        let (principal, _) =
+            security::identify(server.security(), request).map_err(|error| error.to_status())?;
+        // Authority records decide only on the queue manager's own node.
+        let handle = server.replication().queue_manager(&plan.queue_manager).ok();
+        let (objects, user) = (handle.map(|it| it.objects()), principal.to_user());
+        for statement in plan
+            .commands
+            .iter()
+            .filter_map(|it| ferrymq_mqsc::parse(it).ok())
+        {
+            if !objects
+                .as_ref()
+                .is_some_and(|it| allows_change(it, &user, &statement))
+                && let Some(object) = statement.action().and_then(|it| it.key())
+            {
+                return Ok(Some(format!(
+                    "FMQ8308W: You lack the authority to change {object}, so your run would be refused (2035). Ask an administrator to apply the file."
+                )));
+            }
+            tokio::task::yield_now().await;
+        }
+        Ok(None)
+    }
+
     async fn check(
         &self,
         who: &str,
@@ -195,12 +229,9 @@ impl pb::plans_server::Plans for PlansService {
         request: Request<Streaming<pb::PlanRequest>>,
     ) -> Result<Response<pb::PlanResponse>, Status> {
         let (request, who) = receive(&self.0, request).await?;
-        let is_administrator = self.0.has(&request, Permission::Administer)?;
+        let warning = self.missing_authority(&request).await?;
         let mut answer = Box::pin(self.check(&who, request.into_inner())).await?;
-        if !is_administrator {
-            let remark = "FMQ8308W: You are no administrator, and your authority for these changes was not checked.";
-            answer.remarks.push(remark.to_owned());
-        }
+        answer.remarks.extend(warning);
         Ok(Response::new(answer))
     }
 

@@ -21,6 +21,7 @@ use crate::commands::in_use::{self, Resting};
 use crate::commands::{
     Executor, attempts, dead_letters, managed_queues, not_proposed, rights, topics,
 };
+use crate::queue_managers::closed_queues::new_holder;
 
 const SUBSCRIPTION: ObjectKind = ObjectKind::Kept(KeptKind::Subscription);
 
@@ -125,7 +126,7 @@ pub(super) async fn run(
         before: own(&executor, &before).map_err(|answer| Failure::at(0, *answer))?,
         executor,
         seen,
-        is_dry_run,
+        dry_run: is_dry_run.then(new_holder),
         entry: PlanWriter::new()?,
         needs: Needs::default(),
         subscriptions: Default::default(),
@@ -192,7 +193,8 @@ struct Check<'a> {
     /// With the commands that have passed so far.
     definitions: Definitions,
     seen: u64,
-    is_dry_run: bool,
+    /// The random number of a dry run.
+    dry_run: Option<u64>,
     entry: PlanWriter,
     needs: Needs,
     /// Those that the plan defines or alters, and the positions of their commands.
@@ -234,7 +236,7 @@ impl Check<'_> {
         let objects = own(&self.executor, &self.definitions)?;
         self.check_allowed(&statement, &action, &objects)?;
         let (executor, definitions) = (&self.executor, &self.definitions);
-        refuse(Box::pin(executor.refusal_of_change(definitions, &action, self.is_dry_run)).await)?;
+        refuse(Box::pin(executor.refusal_of_change(definitions, &action, self.dry_run)).await)?;
         if new_queue(&action).is_some_and(|name| name.as_str() == FALLBACK_QUEUE) {
             refuse(Box::pin(executor.change_dynamic(&action)).await)?;
         }
