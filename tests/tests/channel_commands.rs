@@ -330,6 +330,29 @@ async fn in_doubt() -> Nodes {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn regression_a_batch_in_doubt_on_a_former_transmission_queue_is_settled() {
+    let mut nodes = Nodes::pair().await;
+    send(&nodes, "one").await;
+    nodes.wait_depth(1, "QM2", 0).await;
+    nodes.expect_logged(&["AMQ9509"]);
+    // The running channel still reads its old queue.
+    nodes.define(1, "DEFINE QLOCAL(NEW) LIKE(QM2)").await;
+    nodes
+        .define(1, "ALTER CHANNEL(QM1.TO.QM2) CHLTYPE(SDR) XMITQ(NEW)")
+        .await;
+    nodes.pause(2);
+    send(&nodes, "two").await;
+    wait_for(&nodes, 1, "INDOUBT", "YES").await;
+    nodes.restart(2).await;
+    wait_for(&nodes, 1, "INDOUBT", "NO").await;
+    nodes.define(1, "ALTER QREMOTE(OUT.2) XMITQ(NEW)").await;
+    send(&nodes, "three").await;
+    let moved = nodes.run_line(1, "dlq move QM2 NEW --all --yes");
+    assert!(moved.status.success(), "{moved:?}");
+    assert_eq!(received(&nodes, 3).await, ["one", "three", "two"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rule_12_resolve_backout_sends_the_batch_in_doubt_again() {
     let mut nodes = in_doubt().await;
     let done = nodes

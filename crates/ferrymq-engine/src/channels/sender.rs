@@ -31,6 +31,7 @@ pub(crate) struct Sender {
 #[derive(Debug)]
 pub(crate) struct OpenSender {
     pub(crate) connection: ConnectionId,
+    only_settles: bool,
     /// Messages that are locked and in no batch that was prepared.
     pub(crate) locked: BTreeSet<Sequence>,
     /// The request that waits for messages.
@@ -131,9 +132,12 @@ impl Channels {
             .senders
             .entry(channel.clone())
             .or_insert_with(|| Sender::new(channel.clone(), queue));
-        sender.row.transmission_queue = queue;
+        if sender.row.in_doubt.is_empty() {
+            sender.row.transmission_queue = queue;
+        }
         sender.open = Some(OpenSender {
             connection,
+            only_settles: sender.row.transmission_queue != queue,
             locked: BTreeSet::new(),
             waiting: None,
             fast: VecDeque::new(),
@@ -141,6 +145,12 @@ impl Channels {
         routes.set_channel_started(journal, step, channel, true);
         self.begin_generation(catalog, journal, step, channel, None);
         self.sender_state(channel)
+    }
+
+    /// Whether this run began with batches in doubt on a former `XMITQ`. It settles them, and the next run reads the new queue.
+    pub(crate) fn only_settles(&self, channel: &ChannelName) -> bool {
+        let open = self.senders.get(channel).and_then(|it| it.open.as_ref());
+        open.is_some_and(|it| it.only_settles)
     }
 
     /// Records the messages that a channel was given.

@@ -53,13 +53,6 @@ impl SenderHandler<'_> {
                 return Err(Failure::of(ReasonCode::OBJECT_IN_USE, transmission_queue));
             }
         }
-        if let Some(sender) = self.channels.sender(&channel)
-            && sender.row.transmission_queue != queue
-            && !sender.row.in_doubt.is_empty()
-        {
-            // Its batches are on the other queue and must be settled first.
-            return Err(Failure::of(ReasonCode::CHANNEL_SEQUENCE_ERROR, &channel));
-        }
         self.supersede(step, &channel);
         let state = self.channels.open_sender(
             self.catalog,
@@ -69,7 +62,9 @@ impl SenderHandler<'_> {
             (connection, &channel),
             queue,
         )?;
-        if let Some(q) = self.queues.get_mut(queue) {
+        if let Some(q) = self.queues.get_mut(queue)
+            && !self.channels.only_settles(&channel)
+        {
             q.set_sender(Some(channel));
         }
         Ok(state)

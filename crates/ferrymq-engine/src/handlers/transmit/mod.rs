@@ -55,6 +55,9 @@ impl TransmitHandler<'_> {
             Ok(_) if self.channels.waiting(&channel).is_some() => {
                 return step.fail(id, Position::ZERO, ReasonCode::UOW_NOT_AVAILABLE);
             }
+            Ok(_) if self.channels.only_settles(&channel) => {
+                return step.fail(id, Position::ZERO, ReasonCode::OBJECT_CHANGED);
+            }
             Ok(queue) => queue,
             Err(failure) => return step.reply(id, Position::ZERO, Err(failure)),
         };

@@ -174,6 +174,10 @@ pub(super) fn no_channel(queue: &QueueName) -> Hold {
     );
     if let Some(channel) = queue.as_str().strip_prefix("SYSTEM.CLUSTER.TRANSMIT.") {
         text.push_str(&format!(". If its queue manager was removed with a batch in doubt, first run RESOLVE CHANNEL({channel})"));
+    } else {
+        text.push_str(
+            ". If its sender was deleted with a batch in doubt, define it under the same name",
+        );
     }
     Hold::new(HoldCause::NoChannel, text)
 }
