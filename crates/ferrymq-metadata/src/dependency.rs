@@ -4,12 +4,12 @@ use ferrymq_objects::{AttributeValue, DefinitionKey, Definitions, KeptKind, Kept
 use ferrymq_types::QueueManagerName;
 use xxhash_rust::xxh3::Xxh3;
 
-/// A part of the definitions that a command's checks have read. An empty name stands for all topic objects.
+/// A part of the definitions that a command's checks have read. An empty topic name stands for all topic objects.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Dependency {
-    /// Which queue managers are in which uniform cluster.
-    Members,
+    /// The queue manager's `UNICLUS`, and the members of the named uniform cluster.
+    Members(String),
     /// Whether a topic object exists, and its topic string.
     Topic(String),
     /// The subscriptions that name a topic object, on the queue manager and on members of uniform clusters.
@@ -21,7 +21,7 @@ pub enum Dependency {
 impl std::fmt::Display for Dependency {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::Members => f.write_str("the members of a uniform cluster"),
+            Self::Members(_) => f.write_str("the members of the uniform cluster"),
             Self::Topic(name) if name.is_empty() => f.write_str("the topic objects"),
             Self::Topic(name) => write!(f, "TOPIC({name})"),
             Self::TopicUsers(name) if name.is_empty() => f.write_str("the subscriptions"),
@@ -48,7 +48,7 @@ impl Dependency {
 
     pub(crate) fn kind_and_name(&self) -> (&'static str, &str) {
         match self {
-            Self::Members => ("members", ""),
+            Self::Members(name) => ("members", name),
             Self::Topic(name) => ("topic", name),
             Self::TopicUsers(name) => ("topic users", name),
             Self::ChannelRules => ("channel rules", ""),
@@ -57,7 +57,7 @@ impl Dependency {
 
     pub(crate) fn read(kind: &str, name: String) -> Option<Self> {
         let all = [
-            Self::Members,
+            Self::Members(name.clone()),
             Self::Topic(name.clone()),
             Self::TopicUsers(name),
             Self::ChannelRules,
@@ -79,7 +79,7 @@ impl Dependency {
         for (name, objects) in &definitions.queue_managers {
             let cluster = objects.attributes.uniform_cluster();
             match (self, cluster) {
-                (Self::Members, Some(cluster)) => {
+                (Self::Members(_), Some(cluster)) if name == me || cluster.as_str() == wanted => {
                     let id = hex::encode(objects.attributes.id.as_bytes());
                     add(&[name.as_str(), &id, cluster.as_str()]);
                 }

@@ -562,7 +562,12 @@ impl Executor<'_> {
         {
             return *answer;
         }
-        let proposed = self.propose(action, &attempt.preconditions).await;
+        let mut proposed = self.propose(action, &attempt.preconditions).await;
+        if let (Err(refusal), Some(queue), true) = (&mut proposed, &closed, purge) {
+            refusal.lines.push(format!(
+                "FMQ8312W: The messages of {queue} were purged before this failure."
+            ));
+        }
         let closed = Vec::from_iter(closed.map(|queue| (queue, others)));
         Box::pin(self.reopen(closed, outcome(&proposed))).await;
         proposed.map_or_else(|answer| *answer, |committed| made(&committed))

@@ -36,7 +36,7 @@ fn changes(round: u8) -> [(Dependency, Action); 4] {
     };
     [
         (
-            Dependency::Members,
+            Dependency::Members("V".into()),
             uniform_cluster(if round.is_multiple_of(2) { "V" } else { "" }),
         ),
         (

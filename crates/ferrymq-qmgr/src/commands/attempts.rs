@@ -5,12 +5,13 @@ use std::sync::Arc;
 use ferrymq_metadata::{Dependency, Preconditions};
 use ferrymq_mqsc::Answer;
 use ferrymq_objects::{
-    Action, AttributeValue, Definitions, DeleteKind, KeptKind, ObjectKind, OperatorMessage,
+    Action, Attributes, Definitions, DeleteKind, KeptKind, KeptName, ObjectKind, OperatorMessage,
     QueueManager,
 };
 use ferrymq_types::ReasonCode;
 
-use super::{Executor, changed_object, in_use, managed_queues, topics};
+use super::topics::SUBSCRIPTION;
+use super::{EVERYTHING, Executor, changed_object, in_use, managed_queues, topics};
 
 /// After so many, the command fails with 9014.
 const ATTEMPTS_MAX: usize = 5;
@@ -23,35 +24,43 @@ pub(super) struct Attempt {
 
 /// What the checks of an action read, besides the definition that it changes.
 pub(super) fn dependencies(objects: &QueueManager, action: &Action) -> Vec<Dependency> {
+    let cluster = objects.attributes.uniform_cluster();
+    let members = Dependency::Members(cluster.map(|it| it.to_string()).unwrap_or_default());
     if let Some((ObjectKind::Kept(KeptKind::Topic), name)) = changed_object(action)
         && (managed_queues::may_delete(action) || topics::moved_topic(objects, action).is_some())
     {
-        return vec![Dependency::Members, Dependency::TopicUsers(name.to_owned())];
+        return vec![members, Dependency::TopicUsers(name.to_owned())];
     }
-    match action {
-        Action::Delete { kind, .. } | Action::DeleteAlone { kind, .. }
-            if matches!(
-                kind,
-                DeleteKind::Channel
-                    | DeleteKind::Kind(
-                        ObjectKind::LocalQueue | ObjectKind::Kept(KeptKind::Subscription)
-                    )
-            ) =>
-        {
-            vec![Dependency::Members]
+    let topic = |given: &Attributes, source: &str| {
+        let source = KeptName::new(KeptKind::Subscription, source).ok();
+        let inherited = || objects.kept.get(&source?)?.kept.get("TOPICOBJ");
+        let name = given.get("TOPICOBJ").or_else(inherited)?.as_str()?.trim();
+        (!name.is_empty()).then(|| Dependency::Topic(name.to_owned()))
+    };
+    Vec::from_iter(match action {
+        Action::Delete { kind, .. } | Action::DeleteAlone { kind, .. } => {
+            let asks_members = matches!(
+                *kind,
+                DeleteKind::Channel | DeleteKind::Kind(ObjectKind::LocalQueue | SUBSCRIPTION)
+            );
+            asks_members.then_some(members)
         }
         Action::Define {
-            kind, attributes, ..
-        }
-        | Action::Alter {
-            kind, attributes, ..
-        } if *kind == ObjectKind::Kept(KeptKind::Subscription) => {
-            let topic = attributes.get("TOPICOBJ").and_then(AttributeValue::as_str);
-            let topic = topic.filter(|it| !it.trim().is_empty());
-            Vec::from_iter(topic.map(|it| Dependency::Topic(it.to_owned())))
-        }
-        _ => Vec::from_iter(in_use::needed(objects, action).map(|_| Dependency::Members)),
-    }
+            kind: SUBSCRIPTION,
+            attributes,
+            like,
+            ..
+        } => topic(
+            attributes,
+            like.as_deref().unwrap_or(SUBSCRIPTION.default_object()),
+        ),
+        Action::Alter {
+            kind: SUBSCRIPTION,
+            attributes,
+            name,
+        } => topic(attributes, name),
+        _ => in_use::needed(objects, action).map(|_| members),
+    })
 }
 
 pub(super) fn outdated(changed: &Dependency) -> Answer {
@@ -70,7 +79,13 @@ impl Executor<'_> {
         let Some(action) = action else {
             return Answer::failed(ReasonCode::UNEXPECTED_ERROR, self.name().as_str());
         };
-        for _ in 1..ATTEMPTS_MAX {
+        // An operator must hear that the queue is purged, also if the next attempt would find it in use.
+        let attempts = if purge && Some(self.seen) != EVERYTHING {
+            1
+        } else {
+            ATTEMPTS_MAX
+        };
+        for _ in 1..attempts {
             let answer = Box::pin(self.attempt(&action, purge)).await;
             if answer.reason != ReasonCode::CHANGED_MEANWHILE || self.overwrites_unseen(&action) {
                 return answer;

@@ -45,15 +45,15 @@ pub(crate) async fn run_step(
         0 => BuildHasherDefault::<DefaultHasher>::new().hash_one(&request.object),
         holder => holder,
     };
+    // Otherwise it could close an earlier queue of that name, or reopen one under its old definition.
+    if !server.queue_managers().wait_served(request.index).await {
+        return Err(ReasonCode::Q_MGR_NOT_AVAILABLE);
+    }
     let closing = match request.step() {
         ChangeStep::Unspecified => return Err(ReasonCode::UNEXPECTED_ERROR),
         ChangeStep::CheckUnused => return check_unused(&local, &request.object).await,
         ChangeStep::CheckResolved => return check_resolved(&local, &request.object).await,
         ChangeStep::Reopen => {
-            // Otherwise the queue would take messages under its old definition. It reopens by its timer.
-            if !server.queue_managers().wait_served(request.index).await {
-                return Err(ReasonCode::Q_MGR_NOT_AVAILABLE);
-            }
             let closed = server.queue_managers().closed_queues();
             return closed.release(&local.handle, holder, &queue()?).await;
         }
@@ -140,6 +140,8 @@ pub(super) struct Others {
     object: String,
     who: String,
     holder: Holder,
+    /// Of the definitions that each needs for a step.
+    index: u64,
 }
 
 impl Others {
@@ -165,7 +167,7 @@ impl Others {
         let steps: Vec<_> = self
             .names
             .iter()
-            .map(|it| self.run_on(it, 0, step))
+            .map(|it| self.run_on(it, self.index, step))
             .collect();
         let results = futures::stream::iter(steps).buffered(ASKED_AT_ONCE);
         let results: Vec<_> = results.collect().await;
@@ -277,6 +279,7 @@ impl Executor<'_> {
             object: object.to_owned(),
             who: self.who.to_owned(),
             holder: closed_queues::new_holder(),
+            index: self.server.host().applied(),
         }
     }
 

@@ -31,8 +31,10 @@ pub(super) async fn fence_queues(
     for some in queues.chunks(if has_plans { FENCED_AT_ONCE } else { 1 }) {
         loop {
             // A queue whose deletion has won refuses its fence, and needs none.
-            let definitions = host.metadata().definitions();
-            let objects = definitions.queue_managers.get(handle.name());
+            let current = Box::pin(host.metadata().current()).await.ok();
+            let objects = current
+                .as_ref()
+                .and_then(|it| it.queue_managers.get(handle.name()));
             let exists = |queue: &&QueueName| {
                 matches!(
                     objects.and_then(|it| it.queues.get(*queue)),
@@ -41,6 +43,7 @@ pub(super) async fn fence_queues(
             };
             let remaining = Vec::from_iter(some.iter().filter(exists));
             let fenced = match remaining.as_slice() {
+                [] if current.is_none() => Err(ReasonCode::NO_QUORUM),
                 [] => Ok(()),
                 [one] => queue_managers.alter(handle.name(), empty_alter(one)).await,
                 all => Box::pin(fence_together(queue_managers, handle.name(), all)).await,

@@ -215,6 +215,32 @@ async fn regression_a_deletion_beside_a_join_strands_no_message() {
 }
 
 #[tokio::test]
+async fn a_deletion_that_is_refused_after_its_purge_says_so() {
+    let rig = Rig::uniform("DEFINE QLOCAL(A)").await;
+    let (local, command) = (first_member(&rig), "DELETE QLOCAL(A) PURGE");
+    let mut deletion = Box::pin(commands::run(
+        rig.server(),
+        &local,
+        command,
+        "rig",
+        None,
+        None,
+    ));
+    let alter = ferrymq_mqsc::parse("ALTER QLOCAL(A) DESCR('x')")
+        .unwrap()
+        .action()
+        .unwrap();
+    assert!(futures::FutureExt::now_or_never(&mut deletion).is_none());
+    rig.server()
+        .queue_managers()
+        .alter(local.handle.name(), alter)
+        .await
+        .unwrap();
+    assert!(deletion.await.lines.join(" ").contains("FMQ8312W"));
+    rig.stop().await;
+}
+
+#[tokio::test]
 async fn regression_of_a_new_subscription_and_the_deletion_of_its_topic_only_one_succeeds() {
     let rig = Rig::uniform("").await;
     for round in 0..16 {

@@ -121,6 +121,16 @@ pub(super) async fn run(
         .applied()
         .min(call.seen.unwrap_or(u64::MAX));
     let before = executor.definitions();
+    // The checks ask the engine, which may be behind.
+    if !call
+        .server
+        .queue_managers()
+        .wait_served(before.applied_index)
+        .await
+    {
+        let text = "the queue manager is still applying earlier changes; repeat the command";
+        return Err(Failure::whole(ReasonCode::Q_MGR_NOT_AVAILABLE, text));
+    }
     let mut check = Check {
         definitions: Definitions::clone(&before),
         before: own(&executor, &before).map_err(|answer| Failure::at(0, *answer))?,
