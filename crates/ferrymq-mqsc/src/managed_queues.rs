@@ -1,25 +1,25 @@
 //! The managed queues that a change of definitions deletes.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
-use ferrymq_objects::{KeptObject, QueueManager};
+use ferrymq_objects::{AttributeValue, KeptObject, QueueManager};
 
 /// The names of the subscriptions that have a managed queue in `before`, and none in `after`.
 #[must_use]
 pub fn deleted_managed_queues(before: &QueueManager, after: &QueueManager) -> Vec<String> {
     let (before, after) = (managed(before), managed(after));
-    before
-        .difference(&after)
-        .map(|name| (*name).to_owned())
-        .collect()
+    let ended = before.into_iter().filter(|(name, was_valid)| {
+        after
+            .get(name)
+            .is_none_or(|is_valid| *was_valid && !is_valid)
+    });
+    ended.map(|(name, _)| name.to_owned()).collect()
 }
 
-fn managed(qmgr: &QueueManager) -> BTreeSet<&str> {
+/// Each with whether it is valid. One that has lost its topic object may still have messages.
+fn managed(qmgr: &QueueManager) -> BTreeMap<&str, bool> {
     KeptObject::subscriptions(qmgr)
-        .filter(|it| {
-            it.terms(qmgr)
-                .is_ok_and(|terms| terms.destination.is_none())
-        })
-        .map(|it| it.name.as_str())
+        .filter(|it| it.kept.get("DESTCLAS").and_then(AttributeValue::as_str) == Some("MANAGED"))
+        .map(|it| (it.name.as_str(), it.terms(qmgr).is_ok()))
         .collect()
 }

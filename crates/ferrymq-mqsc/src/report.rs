@@ -273,6 +273,12 @@ impl Answer {
                 "AMQ9533W",
                 format!("Channel '{object}' is not currently active."),
             ),
+            ReasonCode::STORAGE_MEDIUM_FULL => (
+                "AMQ8101S",
+                format!(
+                    "{reason}: the disk has no space for {object}. Free some, and repeat the command."
+                ),
+            ),
             other => {
                 let why = other.meaning().unwrap_or("the reason is not known");
                 ("AMQ8101S", format!("Unexpected error {other}: {why}."))

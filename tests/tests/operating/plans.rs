@@ -229,6 +229,22 @@ fn a_message_after_the_check_stops_a_plan_that_would_open_its_queue() {
     }
 }
 
+#[test]
+fn regression_a_queue_that_cannot_be_replaced_never_gets_the_grants_of_its_successor() {
+    let home = Home::new();
+    let node = Node::upgraded(&home);
+    node.define(&CLOSED_QUEUE);
+    let grant = CLOSED_QUEUE[2].replace("NONE", "GET");
+    let apply = checked_apply(
+        &node,
+        &format!("DELETE QLOCAL(PAYROLL)\nDEFINE QALIAS(PAYROLL)\n{grant}"),
+    );
+    node.check(&["put", "PAYROLL", "x"], 0);
+    let (_, error) = check(&apply.wait_with_output().unwrap(), 3);
+    assert_has(&error, "AMQ8143E");
+    assert!(!error.contains("undid"), "{error}");
+}
+
 const OLD: &str = "DEFINE QLOCAL(GONE)\nDEFINE QLOCAL(WAY)\nDEFINE QLOCAL(SECRET)\nDEFINE QALIAS(PUBLIC) TARGET(SECRET)";
 
 /// A part of it would give the group `g` the queue `SECRET`, or admit everybody.

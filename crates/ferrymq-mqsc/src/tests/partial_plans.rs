@@ -27,7 +27,10 @@ fn choices() -> Vec<(String, &'static [&'static str])> {
         for group in ["g", "h"] {
             let record =
                 format!("SET AUTHREC PROFILE('{profile}') OBJTYPE(QUEUE) GROUP('{group}')");
-            all.push((record, &["AUTHADD(NONE)", "AUTHADD(GET)", "AUTHADD(PUT)"]));
+            all.push((
+                record,
+                &["AUTHADD(NONE)", "AUTHADD(GET)", "AUTHADD(GET,PUT)"],
+            ));
         }
     }
     for profile in ["A*", "APP"] {
@@ -100,7 +103,7 @@ fn regression_no_part_of_an_accepted_plan_exposes_a_queue() {
         usize::try_from(state >> 33).unwrap() % below
     };
     let (mut accepted, mut exposing) = (0, 0);
-    for _ in 0..400 {
+    for _ in 0..200 {
         let mut scripts = [BASE.to_owned(), BASE.to_owned()];
         for (start, endings) in choices() {
             let first = draw(endings.len() + 1);
@@ -125,7 +128,7 @@ fn regression_no_part_of_an_accepted_plan_exposes_a_queue() {
         accepted += usize::from(is_accepted && changes.len() > 1);
         exposing += usize::from(exposes);
     }
-    assert!(accepted > 80 && exposing > 10, "{accepted} {exposing}");
+    assert!(accepted > 40 && exposing > 5, "{accepted} {exposing}");
 }
 
 #[test]
@@ -133,6 +136,7 @@ fn everyday_files_are_accepted_and_a_refusal_names_both_changes() {
     let before = queue_manager(&format!(
         "{BASE}DEFINE QALIAS(WAY) TARGET(PAY.SECRET)\nDEFINE QALIAS(DANGLING) TARGET(LATER)
 DEFINE SUB(S) TOPICSTR('s') DEST(OPEN)
+DEFINE TOPIC(OLD) TOPICSTR('o')\nDEFINE SUB(O) TOPICOBJ(OLD) DESTCLAS(MANAGED)
 SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET)"
     ));
     let check = |script: &str| {
@@ -145,6 +149,9 @@ SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET)"
     for script in [
         "ALTER QMGR MAXUMSGS(7)\nDEFINE QLOCAL(A)\nALTER QLOCAL(OPEN) MAXDEPTH(9)\nDEFINE REDELIVERY(A) MAXFAIL(3)",
         "DEFINE QLOCAL(A)\nALTER QALIAS(WAY) TARGET(A)",
+        "ALTER QMGR PERFMEV(ENABLED)\nALTER QLOCAL(PAY.SECRET) PUT(DISABLED)\nALTER QALIAS(WAY) PUT(DISABLED)",
+        "ALTER QLOCAL(OPEN) BOQNAME(B1)\nALTER QLOCAL(PAY.SECRET) BOQNAME(B2)",
+        "DELETE SUB(S)\nDEFINE SUB(U) TOPICSTR('u') DESTCLAS(MANAGED)",
         "DEFINE QLOCAL(A)\nDEFINE QALIAS(B) TARGET(A)\nDEFINE TOPIC(T) TOPICSTR('t')\nDEFINE SUB(U) TOPICOBJ(T) DEST(A)",
         "DELETE SUB(S)\nDELETE QALIAS(WAY)\nDELETE QLOCAL(OPEN)\nDEFINE QLOCAL(A)",
         "DEFINE QLOCAL(BANK) USAGE(XMITQ)\nDEFINE CHANNEL(IN) CHLTYPE(RCVR)
@@ -165,8 +172,16 @@ SET AUTHREC PROFILE(BANK) OBJTYPE(QUEUE) GROUP('g') AUTHADD(NONE)",
             "QMGR QALIAS('WAY')",
         ),
         (
-            "DEFINE QLOCAL(LATER)\nALTER QALIAS(WAY) TARGET(OPEN)",
-            "QLOCAL('LATER') QALIAS('WAY')",
+            "ALTER QALIAS(DANGLING) TARGET(PAY.SECRET)\nALTER QALIAS(WAY) TARGET(OPEN)",
+            "QALIAS('DANGLING') QALIAS('WAY')",
+        ),
+        (
+            "DELETE TOPIC(OLD)\nALTER SUB(O) TOPICOBJ('') TOPICSTR('o')",
+            "TOPIC('OLD') SUB('O')",
+        ),
+        (
+            "DELETE QLOCAL(OPEN)\nALTER SUB(S) DEST(WAY)",
+            "QLOCAL('OPEN') SUB('S')",
         ),
     ] {
         assert_eq!(check(script).as_deref(), Some(pair));

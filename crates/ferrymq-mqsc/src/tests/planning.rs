@@ -404,3 +404,15 @@ fn working_cluster_definitions_are_not_findings() {
         .collect();
     assert_eq!(subjects, ["NAMELIST('UNUSED')"]);
 }
+
+#[test]
+fn a_subscription_without_its_topic_object_may_still_have_a_managed_queue() {
+    let [with, without] = ["DEFINE SUB(S) TOPICOBJ(GONE) DESTCLAS(MANAGED)", ""].map(queue_manager);
+    let deleted = |after: &Rehearsal| {
+        crate::deleted_managed_queues(with.queue_manager(), after.queue_manager())
+    };
+    assert_eq!(
+        (deleted(&without), deleted(&with)),
+        (vec!["S".to_owned()], vec![])
+    );
+}

@@ -3,7 +3,7 @@
 //! is refused if that could expose messages.
 
 use ferrymq_client::admin_wire::RunMqscResponse;
-use ferrymq_mqsc::{Change, Rehearsal, check_partial_runs};
+use ferrymq_mqsc::{Change, Rehearsal, Statement, Subject, check_partial_runs};
 use ferrymq_types::ReasonCode;
 
 use super::Plan;
@@ -15,30 +15,41 @@ use crate::output::plural;
 
 const REMEDY: &str = "`config diff` shows the rest, and repeating the command applies it";
 
-/// The changes that are not refused, and the indexes of their steps.
-fn open_changes(plan: &Plan) -> (Vec<usize>, Vec<Change>) {
+/// Refuses a change that must not remain without a later one. Otherwise returns the commands that must not share a batch.
+pub(super) fn refuse_if_unsafe(
+    plan: &mut Plan,
+    before: &Rehearsal,
+) -> Result<Option<Vec<Statement>>, Failure> {
     let open = plan
         .0
         .iter()
         .enumerate()
         .filter(|(_, it)| it.refusal.is_none());
-    open.map(|(index, it)| (index, it.change.clone())).unzip()
+    let (steps, changes): (Vec<_>, Vec<_>) =
+        open.map(|(index, it)| (index, it.change.clone())).unzip();
+    let (first, second) = match check_partial_runs(before.queue_manager(), &changes) {
+        Ok(last_narrowing) => {
+            let change = last_narrowing.and_then(|index| changes.get(index));
+            return Ok(Some(change.map(Change::statements).unwrap_or_default()));
+        }
+        Err(pair) => pair,
+    };
+    let other = plan.step(steps.get(second))?.change.definition().title();
+    plan.step(steps.get(first))?.refusal = Some(RunMqscResponse {
+        reason: ReasonCode::NODES_TOO_OLD.get(),
+        lines: vec![format!(
+            "FMQ8311E: This cluster makes changes one by one, and this one could expose or lose messages until {other} is changed too. Upgrade all nodes and run `ferrymq cluster upgrade --confirm`, or change {other} first with `ferrymq mqsc`."
+        )],
+        ..RunMqscResponse::default()
+    });
+    Ok(None)
 }
 
-/// Refuses a change that must not remain without a later one.
-pub(super) fn refuse_if_unsafe(plan: &mut Plan, before: &Rehearsal) -> Result<(), Failure> {
-    let (steps, changes) = open_changes(plan);
-    if let Err((first, second)) = check_partial_runs(before.queue_manager(), &changes) {
-        let other = plan.step(steps.get(second))?.change.definition().title();
-        plan.step(steps.get(first))?.refusal = Some(RunMqscResponse {
-            reason: ReasonCode::NODES_TOO_OLD.get(),
-            lines: vec![format!(
-                "FMQ8311E: This cluster makes the changes one by one, and an interruption before that of {other} could expose or lose messages. Upgrade all nodes and run `ferrymq cluster upgrade --confirm`, or make one of the two changes with `ferrymq mqsc` first."
-            )],
-            ..RunMqscResponse::default()
-        });
-    }
-    Ok(())
+/// Whether the plan gives the name to a queue of another kind. The authority records for that one must not reach the old one.
+fn redefines(plan: &Plan, queue: &str) -> bool {
+    plan.0.iter().any(|step| {
+        matches!(&step.change.definition().subject, Subject::Object { kind, name } if kind.is_queue() && name == queue) && !step.removes()
+    })
 }
 
 /// Fails only if a part of the plan may remain applied.
@@ -49,6 +60,9 @@ pub(super) async fn execute(
     before: &Rehearsal,
     based_on: u64,
 ) -> Result<(), Failure> {
+    let Some(unbatched) = refuse_if_unsafe(plan, before)? else {
+        return Ok(());
+    };
     let (steps, statements) = plan.statements();
     if steps.len() > 1 {
         invocation.output.remark(
@@ -56,15 +70,7 @@ pub(super) async fn execute(
         );
     }
     let mut runner = Runner::new(connected, based_on, statements.into());
-    let (_, changes) = open_changes(plan);
-    if let Ok(Some(last_narrowing)) = check_partial_runs(before.queue_manager(), &changes) {
-        runner.send_singly(
-            &changes
-                .get(last_narrowing)
-                .map(Change::statements)
-                .unwrap_or_default(),
-        );
-    }
+    runner.send_singly(&unbatched);
     let (mut inverses, mut is_blocked) = (Vec::new(), false);
     // For Ctrl-C and a timeout.
     invocation.done = Some(format!("the file may be partly applied; {REMEDY}"));
@@ -84,7 +90,9 @@ pub(super) async fn execute(
         }
         let is_in_doubt = answer.reason == ReasonCode::IN_DOUBT.get();
         step.refusal = Some(answer);
-        if step.kept_queue().is_some() && !plan.opening_steps(before).is_empty() {
+        if let Some(queue) = step.kept_queue().map(str::to_owned)
+            && (redefines(plan, &queue) || !plan.opening_steps(before).is_empty())
+        {
             plan.step(Some(index))?.is_required = true;
         }
         is_blocked |= plan.step(Some(index))?.blocks();
