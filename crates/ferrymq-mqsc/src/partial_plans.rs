@@ -17,6 +17,7 @@ use effects::Context;
 use scopes::{Routes, Scope};
 
 const SUBSCRIPTION: ObjectKind = ObjectKind::Kept(KeptKind::Subscription);
+const TOPIC: ObjectKind = ObjectKind::Kept(KeptKind::Topic);
 
 /// Returns the index of the last change that narrows access, if there is one. No later change may run unless all up to it have succeeded.
 ///
@@ -61,28 +62,28 @@ pub fn check_partial_runs(
 
 /// Deletions come first. Publications would be missed from that of a subscription, or of its topic object or queue, until its successor is set.
 fn check_subscriptions(changes: &[Change]) -> Result<(), (usize, usize)> {
-    let ends = |it| {
-        ["DEST", "TOPICOBJ", "TOPICSTR"]
-            .into_iter()
-            .filter_map(move |keyword| Some((keyword, word(it, keyword)?)))
-    };
-    let mut deleted = BTreeMap::new();
+    let (mut deleted, mut unsubscribed) = (BTreeMap::new(), BTreeMap::new());
     for (index, change) in changes.iter().enumerate() {
         match (change, object(change)) {
             (Change::Remove(old), Some((SUBSCRIPTION, _))) => {
-                deleted.extend(ends(old).map(|it| (it, index)))
+                unsubscribed.insert(first_level(old), index);
             }
-            (Change::Remove(_), Some((ObjectKind::Kept(KeptKind::Topic), name))) => {
-                deleted.extend([(("TOPICOBJ", name), index)])
+            (Change::Remove(_), Some((kind, name))) if kind == TOPIC || kind.is_queue() => {
+                deleted.insert(
+                    (if kind == TOPIC { "TOPICOBJ" } else { "DEST" }, name),
+                    index,
+                );
             }
-            (Change::Remove(_), Some((kind, name))) if kind.is_queue() => {
-                deleted.extend([(("DEST", name), index)])
-            }
-            (Change::Add(from) | Change::Alter { from, .. }, Some((SUBSCRIPTION, _))) => {
-                if let Some(earlier) = ends(from)
-                    .chain(ends(change.definition()))
-                    .find_map(|it| deleted.get(&it))
-                {
+            (Change::Add(from), Some((SUBSCRIPTION, _)))
+            | (Change::Alter { from, .. }, Some((SUBSCRIPTION | TOPIC, _))) => {
+                let mut needed = ["DEST", "TOPICOBJ"]
+                    .into_iter()
+                    .filter_map(|keyword| deleted.get(&(keyword, word(from, keyword)?)));
+                let replaced = match first_level(change.definition()) {
+                    None => unsubscribed.values().next(),
+                    level => unsubscribed.get(&level).or(unsubscribed.get(&None)),
+                };
+                if let Some(earlier) = needed.next().or(replaced) {
                     return Err((*earlier, index));
                 }
             }
@@ -90,6 +91,13 @@ fn check_subscriptions(changes: &[Change]) -> Result<(), (usize, usize)> {
         }
     }
     Ok(())
+}
+
+/// That of the topics of a subscription or a topic object. `None` if it may be any.
+fn first_level(definition: &Definition) -> Option<&str> {
+    let level = word(definition, "TOPICSTR")?.split('/').next()?;
+    (word(definition, "TOPICOBJ").is_none() && !level.contains(['#', '+', '*', '?', '%']))
+        .then_some(level)
 }
 
 fn object(change: &Change) -> Option<(ObjectKind, &str)> {

@@ -3,7 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_authority::compare_profiles;
-use ferrymq_objects::{Authority, AuthorityObject, AuthorityProfile, ChannelRuleType, Entity, KeptKind, ObjectClass, ObjectKind};
+use ferrymq_objects::{
+    Authority, AuthorityObject, AuthorityProfile, ChannelRuleType, Entity, KeptKind, ObjectClass,
+    ObjectKind,
+};
 use ferrymq_types::QueueName;
 
 use super::{object, word};
@@ -44,8 +47,9 @@ const ROUTING: &[&str] = &[
 const TUNING: &[&str] = &[
     "BATCHHB", "BATCHINT", "BATCHLIM", "BATCHSZ", "BATCHWND", "COMPHDR", "COMPMSG", "CUSTOM",
     "DEFPRTY", "DEFPSIST", "DESCR", "DISCINT", "FAILDLAY", "HBINT", "KAINT", "LONGRTY", "LONGTMR",
-    "MAXHANDS", "MAXINST", "MAXINSTC", "MAXMSGL", "MAXUMSGS", "MONCHL", "MONQ", "MRRTY", "MRTMR", "NPMSPEED", "SHARECNV",
-    "SHORTRTY", "SHORTTMR", "STATCHL", "STATINT", "STATQ", "TRIGINT", "USERDATA",
+    "MAXHANDS", "MAXINST", "MAXINSTC", "MAXMSGL", "MAXUMSGS", "MONCHL", "MONQ", "MRRTY", "MRTMR",
+    "NPMSPEED", "SHARECNV", "SHORTRTY", "SHORTTMR", "STATCHL", "STATINT", "STATQ", "TRIGINT",
+    "USERDATA",
 ];
 
 /// What a change may do to access.
@@ -97,7 +101,9 @@ impl<'a> Context<'a> {
                 }
             }
         }
-        let coming_or_going = changes.iter().filter(|it| !matches!(it, Change::Alter { .. }));
+        let coming_or_going = changes
+            .iter()
+            .filter(|it| !matches!(it, Change::Alter { .. }));
         for (profile, entity) in coming_or_going.filter_map(record) {
             if profile.as_str() == "**" {
                 context.covered.remove(&(profile.object(), entity));
@@ -147,7 +153,8 @@ impl<'a> Context<'a> {
                 let keywords = from.iter().chain(to.iter()).map(|(keyword, _)| keyword);
                 let mut effect = Effect::unknown_if(false);
                 for keyword in keywords.filter(|it| from.get(it) != to.get(it) && matters(it)) {
-                    let switch = word(change.definition(), keyword).filter(|_| matches!(keyword, "GET" | "PUT"));
+                    let switch = word(change.definition(), keyword)
+                        .filter(|_| matches!(keyword, "GET" | "PUT"));
                     effect.widens |= switch != Some("DISABLED");
                     effect.narrows |= switch != Some("ENABLED");
                 }
@@ -182,15 +189,25 @@ impl<'a> Context<'a> {
         }
     }
 
-    fn effect_of_record(&self, profile: &AuthorityProfile, entity: &Entity, new: &BTreeSet<Authority>) -> Effect {
+    fn effect_of_record(
+        &self,
+        profile: &AuthorityProfile,
+        entity: &Entity,
+        new: &BTreeSet<Authority>,
+    ) -> Effect {
         let others = self.wide_records.get(entity).into_iter().flatten();
-        let mut overridden = others.filter(|(it, _)| it.object() == profile.object() && compare_profiles(it, profile).is_lt());
+        let mut overridden = others.filter(|(it, _)| {
+            it.object() == profile.object() && compare_profiles(it, profile).is_lt()
+        });
         // A queue with an adapted name needs an authority in the records of both its names.
         let name = profile.as_str().replace(['*', '?', '@'], "X");
         let is_adapted = QueueName::mq_form(&name) != name;
         // `**` covers neither `@class` nor the reading of temporary queues, which a pattern may match.
-        let is_covered = self.covered.contains(&(profile.object(), entity)) && name == profile.as_str() && !name.starts_with("AMQ");
-        let only_restricts = new.is_empty() || (is_covered && overridden.clone().all(|(_, old)| new.is_subset(old)));
+        let is_covered = self.covered.contains(&(profile.object(), entity))
+            && name == profile.as_str()
+            && !name.starts_with("AMQ");
+        let only_restricts =
+            new.is_empty() || (is_covered && overridden.clone().all(|(_, old)| new.is_subset(old)));
         Effect {
             widens: !only_restricts,
             narrows: is_adapted || overridden.any(|(_, old)| !old.is_subset(new)),

@@ -36,12 +36,29 @@ impl Scope {
 /// The names on the route of a definition. Empty if it is not part of just one.
 fn names(definition: &Definition) -> Vec<String> {
     let own = match &definition.subject {
-        Subject::Object { kind: SUBSCRIPTION | ObjectKind::Kept(KeptKind::Topic), .. } => TOPICS,
-        Subject::Object { kind: ObjectKind::LocalQueue | ObjectKind::AliasQueue | ObjectKind::RemoteQueue | ObjectKind::SenderChannel, name } => name,
-        _ => return Vec::new(),
+        Subject::Object {
+            kind: SUBSCRIPTION | ObjectKind::Kept(KeptKind::Topic),
+            ..
+        } => TOPICS,
+        Subject::Object {
+            kind:
+                ObjectKind::LocalQueue
+                | ObjectKind::AliasQueue
+                | ObjectKind::RemoteQueue
+                | ObjectKind::SenderChannel,
+            name,
+        } => name,
+        Subject::QueueManager
+        | Subject::Object { .. }
+        | Subject::ChannelRule { .. }
+        | Subject::Authority { .. } => return Vec::new(),
     };
     let topics = (word(definition, "TARGTYPE") == Some("TOPIC")).then_some(TOPICS);
-    let all = LINKS.iter().filter_map(|it| word(definition, it)).chain([own]).chain(topics);
+    let all = LINKS
+        .iter()
+        .filter_map(|it| word(definition, it))
+        .chain([own])
+        .chain(topics);
     all.map(|it| QueueName::mq_form(it).into_owned()).collect()
 }
 
@@ -53,7 +70,10 @@ impl Routes {
         let mut neighbours: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for linked in definitions.map(names) {
             for name in &linked {
-                neighbours.entry(name.clone()).or_default().extend_from_slice(&linked);
+                neighbours
+                    .entry(name.clone())
+                    .or_default()
+                    .extend_from_slice(&linked);
             }
         }
         let mut routes = BTreeMap::new();
@@ -68,7 +88,11 @@ impl Routes {
     }
 
     pub(super) fn scope(&self, definition: &Definition) -> Scope {
-        if let Subject::Object { kind: ObjectKind::ServerConnectionChannel | ObjectKind::ReceiverChannel, .. } = definition.subject {
+        if let Subject::Object {
+            kind: ObjectKind::ServerConnectionChannel | ObjectKind::ReceiverChannel,
+            ..
+        } = definition.subject
+        {
             return Scope::Callers;
         }
         let route = names(definition).first().and_then(|it| self.0.get(it));

@@ -164,6 +164,18 @@ SET AUTHREC PROFILE(BANK) OBJTYPE(QUEUE) GROUP('g') AUTHADD(NONE)",
     }
     for (script, pair) in [
         (
+            "DELETE SUB(S)\nDEFINE SUB(U) TOPICSTR('s/#') DEST(WAY)",
+            "SUB('S') SUB('U')",
+        ),
+        (
+            "DELETE SUB(O)\nDEFINE SUB(U) TOPICSTR('o') DEST(WAY)",
+            "SUB('O') SUB('U')",
+        ),
+        (
+            "DELETE SUB(S)\nALTER TOPIC(OLD) TOPICSTR('s')",
+            "SUB('S') TOPIC('OLD')",
+        ),
+        (
             "DELETE SUB(S)\nDEFINE SUB(U) TOPICSTR('s') DEST(OPEN)",
             "SUB('S') SUB('U')",
         ),
