@@ -131,9 +131,13 @@ impl Executor<'_> {
         if self.is_cluster_sender(channel) {
             return Ok(());
         }
-        let here = members::check_unused(self.local, channel).await;
-        here.map_err(|reason| Answer::failed(reason, channel))?;
-        others.run(ChangeStep::CheckUnused, None).await
+        // Twice with other members, because the channel can start while a slow one is awaited.
+        for _ in 0..if others.names().is_empty() { 1 } else { 2 } {
+            let here = members::check_unused(self.local, channel).await;
+            here.map_err(|reason| Answer::failed(reason, channel))?;
+            others.run(ChangeStep::CheckUnused, None).await?;
+        }
+        Ok(())
     }
 
     /// No member discards a message before all have said that the queue is not in use.
