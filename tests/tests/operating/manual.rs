@@ -216,6 +216,18 @@ fn regression_the_manual_states_what_operators_once_missed() {
 }
 
 #[test]
+fn regression_the_manual_lacks_the_phrases_that_readers_could_not_follow() {
+    for (page, phrase) in [
+        ("scaling", "the first member of a new one does"),
+        ("machine-faults", "lacks to two segments"),
+        ("machine-faults", "So can one that fills the disk"),
+    ] {
+        let text = read(repository(&format!("docs/{page}.md")));
+        assert!(!text.contains(phrase), "{page}.md has {phrase:?}");
+    }
+}
+
+#[test]
 fn the_manual_names_no_commit_and_no_past_run() {
     let is_commit = |word: &str| {
         word.len() == 7
