@@ -2,6 +2,7 @@
 //!
 //! It may if no change that widens access to a message comes before one that narrows it. Up to the last narrowing change, nobody then reaches
 //! more than before the plan, and from there on no more than after it. A change whose direction is unknown, such as a new route, counts as both.
+//! Nor may a plan take several steps to reroute publications, because one without a subscriber is discarded.
 
 mod effects;
 mod scopes;
@@ -13,11 +14,10 @@ use ferrymq_types::QueueName;
 
 use crate::export::{Definition, Subject, definitions};
 use crate::plan::Change;
-use effects::Context;
+use effects::{Context, Effect};
 use scopes::{Routes, Scope};
 
 const SUBSCRIPTION: ObjectKind = ObjectKind::Kept(KeptKind::Subscription);
-const TOPIC: ObjectKind = ObjectKind::Kept(KeptKind::Topic);
 
 /// Returns the index of the last change that narrows access, if there is one. No later change may run unless all up to it have succeeded.
 ///
@@ -27,16 +27,20 @@ pub fn check_partial_runs(
     before: &QueueManager,
     changes: &[Change],
 ) -> Result<Option<usize>, (usize, usize)> {
-    check_subscriptions(changes)?;
     let old = definitions(before);
     let routes = Routes::new(old.iter().chain(changes.iter().map(Change::definition)));
     let old_targets = old.iter().filter_map(|it| word(it, "TARGET"));
     let old_targets = BTreeSet::from_iter(old_targets.map(QueueName::mq_form));
-    let mut context = Context::new(&old, changes);
+    let (mut context, mut gaps) = (Context::new(&old, changes), Gaps::default());
     let (mut widened, mut new_queue, mut last) = (BTreeMap::new(), None, None);
     for (index, change) in changes.iter().enumerate() {
         let (effect, scope) = (context.effect(change), routes.scope(change.definition()));
         context.note(change);
+        let is_old_target =
+            object(change).is_some_and(|(_, name)| old_targets.contains(&QueueName::mq_form(name)));
+        if routes.has_publications(change.definition()) {
+            gaps.check(index, change, effect, is_old_target)?;
+        }
         if effect.narrows {
             let earlier = widened
                 .iter()
@@ -48,8 +52,8 @@ pub fn check_partial_runs(
             }
             last = Some(index);
         }
-        if let (Change::Add(_), Some((ObjectKind::LocalQueue, name))) = (change, object(change))
-            && !old_targets.contains(&QueueName::mq_form(name))
+        if let (Change::Add(_), Some((ObjectKind::LocalQueue, _))) = (change, object(change))
+            && !is_old_target
         {
             // It has its authority records by now, and no old alias reads it, so routes may still change.
             new_queue = Some(index);
@@ -60,44 +64,38 @@ pub fn check_partial_runs(
     Ok(last)
 }
 
-/// Deletions come first. Publications would be missed from that of a subscription, or of its topic object or queue, until its successor is set.
-fn check_subscriptions(changes: &[Change]) -> Result<(), (usize, usize)> {
-    let (mut deleted, mut unsubscribed) = (BTreeMap::new(), BTreeMap::new());
-    for (index, change) in changes.iter().enumerate() {
-        match (change, object(change)) {
-            (Change::Remove(old), Some((SUBSCRIPTION, _))) => {
-                unsubscribed.insert(first_level(old), index);
-            }
-            (Change::Remove(_), Some((kind, name))) if kind == TOPIC || kind.is_queue() => {
-                deleted.insert(
-                    (if kind == TOPIC { "TOPICOBJ" } else { "DEST" }, name),
-                    index,
-                );
-            }
-            (Change::Add(from), Some((SUBSCRIPTION, _)))
-            | (Change::Alter { from, .. }, Some((SUBSCRIPTION | TOPIC, _))) => {
-                let mut needed = ["DEST", "TOPICOBJ"]
-                    .into_iter()
-                    .filter_map(|keyword| deleted.get(&(keyword, word(from, keyword)?)));
-                let replaced = match first_level(change.definition()) {
-                    None => unsubscribed.values().next(),
-                    level => unsubscribed.get(&level).or(unsubscribed.get(&None)),
-                };
-                if let Some(earlier) = needed.next().or(replaced) {
-                    return Err((*earlier, index));
-                }
+/// The changes after which a publication may be accepted and reach no subscriber.
+#[derive(Default)]
+struct Gaps {
+    rerouted: Option<usize>,
+    /// It is new, or its target is.
+    new_topic_alias: Option<usize>,
+}
+
+impl Gaps {
+    /// For a change on the route of publications. Fails if it may be the one that closes a gap.
+    fn check(
+        &mut self,
+        index: usize,
+        change: &Change,
+        effect: Effect,
+        is_old_target: bool,
+    ) -> Result<(), (usize, usize)> {
+        let subscribes = matches!(object(change), Some((SUBSCRIPTION, _)));
+        let gap = self
+            .rerouted
+            .or(self.new_topic_alias.filter(|_| subscribes));
+        match (change, gap) {
+            (Change::Remove(_), _) => self.rerouted = Some(index),
+            (_, Some(earlier)) if effect.widens => return Err((earlier, index)),
+            (Change::Alter { .. }, _) if effect.widens => self.rerouted = Some(index),
+            (Change::Add(new), _) if is_old_target || word(new, "TARGTYPE") == Some("TOPIC") => {
+                self.new_topic_alias = Some(index)
             }
             _ => {}
         }
+        Ok(())
     }
-    Ok(())
-}
-
-/// That of the topics of a subscription or a topic object. `None` if it may be any.
-fn first_level(definition: &Definition) -> Option<&str> {
-    let level = word(definition, "TOPICSTR")?.split('/').next()?;
-    (word(definition, "TOPICOBJ").is_none() && !level.contains(['#', '+', '*', '?', '%']))
-        .then_some(level)
 }
 
 fn object(change: &Change) -> Option<(ObjectKind, &str)> {

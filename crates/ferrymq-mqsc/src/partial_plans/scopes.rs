@@ -9,10 +9,16 @@ use super::{SUBSCRIPTION, word};
 use crate::export::{Definition, Subject};
 
 /// The attributes that name the next queue of a message.
-const LINKS: [&str; 6] = ["BOQNAME", "DEST", "RNAME", "RQMNAME", "TARGET", "XMITQ"];
+const LINKS: &[&str] = &[
+    "BOQNAME", "DEADQ", "DEFXMITQ", "DEST", "DLQNAME", "EXPNAME", "FWDQ", "RNAME", "RQMNAME",
+    "TARGET", "XMITQ",
+];
 
-/// Stands for all topics and subscriptions. No queue has this name.
-const TOPICS: &str = " topics";
+/// Stands for all topics and subscriptions.
+const TOPICS: &str = "%topics";
+
+/// Stands for what a message of any route can reach, such as the dead-letter queue.
+const ANYWHERE: &str = "%anywhere";
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Scope {
@@ -33,32 +39,37 @@ impl Scope {
     }
 }
 
-/// The names on the route of a definition. Empty if it is not part of just one.
-fn names(definition: &Definition) -> Vec<String> {
-    let own = match &definition.subject {
-        Subject::Object {
-            kind: SUBSCRIPTION | ObjectKind::Kept(KeptKind::Topic),
-            ..
-        } => TOPICS,
-        Subject::Object {
-            kind:
-                ObjectKind::LocalQueue
-                | ObjectKind::AliasQueue
-                | ObjectKind::RemoteQueue
-                | ObjectKind::SenderChannel,
-            name,
-        } => name,
-        Subject::QueueManager
-        | Subject::Object { .. }
-        | Subject::ChannelRule { .. }
-        | Subject::Authority { .. } => return Vec::new(),
+fn own_name(definition: &Definition) -> &str {
+    let Subject::Object { kind, name } = &definition.subject else {
+        return ANYWHERE;
     };
+    if matches!(*kind, SUBSCRIPTION | ObjectKind::Kept(KeptKind::Topic)) {
+        TOPICS
+    } else if matches!(
+        kind,
+        ObjectKind::LocalQueue
+            | ObjectKind::AliasQueue
+            | ObjectKind::RemoteQueue
+            | ObjectKind::SenderChannel
+    ) {
+        name
+    } else {
+        ANYWHERE
+    }
+}
+
+/// The names that a definition puts on one route.
+fn names(definition: &Definition) -> Vec<String> {
+    let own = own_name(definition);
     let topics = (word(definition, "TARGTYPE") == Some("TOPIC")).then_some(TOPICS);
-    let all = LINKS
-        .iter()
-        .filter_map(|it| word(definition, it))
+    let is_common = own.starts_with("SYSTEM.")
+        || word(definition, "CLCHNAME").is_some()
+        || matches!(word(definition, "USAGE"), Some("DLQ" | "EXPIRY"));
+    let named = LINKS.iter().filter_map(|it| word(definition, it));
+    let all = named
         .chain([own])
-        .chain(topics);
+        .chain(topics)
+        .chain(is_common.then_some(ANYWHERE));
     all.map(|it| QueueName::mq_form(it).into_owned()).collect()
 }
 
@@ -95,7 +106,17 @@ impl Routes {
         {
             return Scope::Callers;
         }
-        let route = names(definition).first().and_then(|it| self.0.get(it));
+        let route = self
+            .of(definition)
+            .filter(|it| Some(*it) != self.0.get(ANYWHERE));
         route.map_or(Scope::Everything, |it| Scope::Route(*it))
+    }
+
+    pub(super) fn has_publications(&self, definition: &Definition) -> bool {
+        own_name(definition) != ANYWHERE && self.of(definition) == self.0.get(TOPICS)
+    }
+
+    fn of(&self, definition: &Definition) -> Option<&usize> {
+        self.0.get(&*QueueName::mq_form(own_name(definition)))
     }
 }

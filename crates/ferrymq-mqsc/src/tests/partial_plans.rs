@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use ferrymq_authority::{Applicant, Identity, User, admit, check_user, rights};
-use ferrymq_objects::{AuthorityObject, QueueManager};
+use ferrymq_authority::{Applicant, Identity, User, admit, check_user, rights, topic_of_alias};
+use ferrymq_objects::{AuthorityObject, KeptObject, QueueManager};
+use ferrymq_types::QueueName;
 
 use super::planning::{make, queue_manager};
-use crate::{check_partial_runs, plan, propose, read_script};
+use crate::{Rehearsal, check_partial_runs, plan, propose, read_script};
 
 const BASE: &str = "ALTER QMGR AUTHREC(ENABLED)\nDEFINE QLOCAL(OPEN)\nDEFINE QLOCAL(PAY.SECRET)\n";
 
@@ -93,8 +94,11 @@ fn reach(objects: &QueueManager) -> BTreeSet<String> {
     found
 }
 
-#[test]
-fn regression_no_part_of_an_accepted_plan_exposes_a_queue() {
+/// Generates plans between two sets of choices. `is_unsafe` gets the definitions before, during and after one.
+fn assert_unsafe_plans_are_refused(
+    choices: &[(String, &[&str])],
+    is_unsafe: impl Fn([&QueueManager; 3]) -> bool,
+) {
     let mut state = 1_u64;
     let mut draw = |below: usize| {
         state = state
@@ -102,12 +106,13 @@ fn regression_no_part_of_an_accepted_plan_exposes_a_queue() {
             .wrapping_add(1);
         usize::try_from(state >> 33).unwrap() % below
     };
-    let (mut accepted, mut exposing) = (0, 0);
+    let (mut accepted, mut harmful) = (0, 0);
     for _ in 0..200 {
         let mut scripts = [BASE.to_owned(), BASE.to_owned()];
-        for (start, endings) in choices() {
-            let first = draw(endings.len() + 1);
-            let second = if draw(3) == 0 {
+        for (start, endings) in choices {
+            // Half of the definitions are missing at first, so that many plans only add.
+            let first = draw(endings.len() * 2);
+            let second = if draw(2) == 0 {
                 draw(endings.len() + 1)
             } else {
                 first
@@ -116,19 +121,66 @@ fn regression_no_part_of_an_accepted_plan_exposes_a_queue() {
                 script.extend(endings.get(choice).map(|end| format!("{start} {end}\n")));
             }
         }
-        let [mut now, after] = scripts.each_ref().map(|it| queue_manager(it));
-        let allowed = &reach(now.queue_manager()) | &reach(after.queue_manager());
-        let changes = plan(now.queue_manager(), after.queue_manager(), |_| true);
-        let is_accepted = check_partial_runs(now.queue_manager(), &changes).is_ok();
-        let exposes = changes.chunks(1).any(|change| {
+        let [before, after] = scripts.each_ref().map(|it| queue_manager(it));
+        let changes = plan(before.queue_manager(), after.queue_manager(), |_| true);
+        let is_accepted = check_partial_runs(before.queue_manager(), &changes).is_ok();
+        let mut now = before.clone();
+        let harms = changes.chunks(1).any(|change| {
             make(&mut now, change);
-            !reach(now.queue_manager()).is_subset(&allowed)
+            is_unsafe([&before, &now, &after].map(Rehearsal::queue_manager))
         });
-        assert!(!(is_accepted && exposes), "{}", scripts.join("\n"));
+        assert!(!(is_accepted && harms), "{}", scripts.join("\n"));
         accepted += usize::from(is_accepted && changes.len() > 1);
-        exposing += usize::from(exposes);
+        harmful += usize::from(harms);
     }
-    assert!(accepted > 40 && exposing > 5, "{accepted} {exposing}");
+    assert!(accepted > 10 && harmful > 5, "{accepted} {harmful}");
+}
+
+#[test]
+fn regression_no_part_of_an_accepted_plan_exposes_a_queue() {
+    assert_unsafe_plans_are_refused(&choices(), |states| {
+        let [before, now, after] = states.map(reach);
+        !now.is_subset(&(&before | &after))
+    });
+}
+
+/// Whether a publication on each of two topics, and a put to `WAY`, is stored. `None` if it is refused.
+fn stored(objects: &QueueManager) -> [Option<bool>; 3] {
+    let is_heard = |topic: &str| {
+        let mut all = KeptObject::subscriptions(objects).filter_map(|it| it.terms(objects).ok());
+        all.any(|it| ["#", topic].contains(&it.topic.as_str()))
+    };
+    let way = QueueName::new("WAY").unwrap();
+    let put = match topic_of_alias(objects, (&way, None)) {
+        Some(topic) => Some(is_heard(topic.as_str())),
+        None => objects.resolve_for_input(&way).ok().map(|_| true),
+    };
+    [Some(is_heard("a")), Some(is_heard("b")), put]
+}
+
+#[test]
+fn regression_no_part_of_an_accepted_plan_discards_a_publication() {
+    let topics = [
+        "TOPICSTR('a')",
+        "TOPICSTR('b')",
+        "TOPICSTR('#')",
+        "TOPICOBJ(T)",
+    ];
+    let ways = [
+        "QLOCAL(WAY)",
+        "QALIAS(WAY) TARGET(OPEN)",
+        "QALIAS(WAY) TARGET(T) TARGTYPE(TOPIC)",
+    ];
+    let choices: [(String, &[&str]); 4] = [
+        ("DEFINE TOPIC(T)".into(), &topics[..2]),
+        ("DEFINE".into(), &ways),
+        ("DEFINE SUB(S) DEST(OPEN)".into(), &topics),
+        ("DEFINE SUB(U) DESTCLAS(MANAGED)".into(), &topics),
+    ];
+    assert_unsafe_plans_are_refused(&choices, |states| {
+        let [before, now, after] = states.map(stored);
+        (0..3).any(|n| before[n] != Some(false) && now[n] == Some(false) && after[n] == Some(true))
+    });
 }
 
 #[test]
@@ -136,6 +188,7 @@ fn everyday_files_are_accepted_and_a_refusal_names_both_changes() {
     let before = queue_manager(&format!(
         "{BASE}DEFINE QALIAS(WAY) TARGET(PAY.SECRET)\nDEFINE QALIAS(DANGLING) TARGET(LATER)
 DEFINE SUB(S) TOPICSTR('s') DEST(OPEN)
+DEFINE QLOCAL(X) USAGE(XMITQ)\nALTER QMGR DEFXMITQ(X)\nDEFINE QREMOTE(R) RNAME(IN) RQMNAME(FAR)
 DEFINE TOPIC(OLD) TOPICSTR('o')\nDEFINE SUB(O) TOPICOBJ(OLD) DESTCLAS(MANAGED)
 SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET)"
     ));
@@ -151,7 +204,6 @@ SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET)"
         "DEFINE QLOCAL(A)\nALTER QALIAS(WAY) TARGET(A)",
         "ALTER QMGR PERFMEV(ENABLED)\nALTER QLOCAL(PAY.SECRET) PUT(DISABLED)\nALTER QALIAS(WAY) PUT(DISABLED)",
         "ALTER QLOCAL(OPEN) BOQNAME(B1)\nALTER QLOCAL(PAY.SECRET) BOQNAME(B2)",
-        "DELETE SUB(S)\nDEFINE SUB(U) TOPICSTR('u') DESTCLAS(MANAGED)",
         "DEFINE QLOCAL(A)\nDEFINE QALIAS(B) TARGET(A)\nDEFINE TOPIC(T) TOPICSTR('t')\nDEFINE SUB(U) TOPICOBJ(T) DEST(A)",
         "DELETE SUB(S)\nDELETE QALIAS(WAY)\nDELETE QLOCAL(OPEN)\nDEFINE QLOCAL(A)",
         "DEFINE QLOCAL(BANK) USAGE(XMITQ)\nDEFINE CHANNEL(IN) CHLTYPE(RCVR)
@@ -163,6 +215,34 @@ SET AUTHREC PROFILE(BANK) OBJTYPE(QUEUE) GROUP('g') AUTHADD(NONE)",
         assert_eq!(check(script), None, "{script}");
     }
     for (script, pair) in [
+        (
+            "DEFINE TOPIC(LATER) TOPICSTR('l')\nDEFINE SUB(U) TOPICOBJ(LATER) DEST(OPEN)",
+            "TOPIC('LATER') SUB('U')",
+        ),
+        (
+            "ALTER SUB(S) SELECTOR('a = 1')\nDEFINE SUB(U) TOPICSTR('s') DEST(WAY)",
+            "SUB('S') SUB('U')",
+        ),
+        (
+            "ALTER TOPIC(OLD) TOPICSTR('n')\nDEFINE SUB(U) TOPICSTR('o') DEST(WAY)",
+            "TOPIC('OLD') SUB('U')",
+        ),
+        (
+            "ALTER QALIAS(WAY) TARGTYPE(TOPIC) TARGET(OLD)\nDEFINE SUB(U) TOPICSTR('o') DEST(OPEN)",
+            "QALIAS('WAY') SUB('U')",
+        ),
+        (
+            "DEFINE QALIAS(A) TARGTYPE(TOPIC) TARGET(OLD)\nDEFINE SUB(U) TOPICSTR('o') DEST(OPEN)",
+            "QALIAS('A') SUB('U')",
+        ),
+        (
+            "DELETE SUB(S)\nALTER QALIAS(WAY) TARGET(OPEN)",
+            "SUB('S') QALIAS('WAY')",
+        ),
+        (
+            "ALTER QALIAS(WAY) TARGET(R)\nALTER QLOCAL(X) GET(DISABLED)",
+            "QALIAS('WAY') QLOCAL('X')",
+        ),
         (
             "DELETE SUB(S)\nDEFINE SUB(U) TOPICSTR('s/#') DEST(WAY)",
             "SUB('S') SUB('U')",

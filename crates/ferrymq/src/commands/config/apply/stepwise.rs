@@ -38,7 +38,7 @@ pub(super) fn refuse_if_unsafe(
     plan.step(steps.get(first))?.refusal = Some(RunMqscResponse {
         reason: ReasonCode::NODES_TOO_OLD.get(),
         lines: vec![format!(
-            "FMQ8311E: This cluster makes changes one by one, and this one could expose or lose messages until {other} is changed too. Upgrade all nodes and run `ferrymq cluster upgrade --confirm`, or change {other} first with `ferrymq mqsc`."
+            "FMQ8311E: This cluster makes changes one by one, and this one could expose or lose messages until {other} is changed too. Upgrade all nodes and run `ferrymq cluster upgrade --confirm`, or stop the affected applications and make the changes with `ferrymq mqsc`."
         )],
         ..RunMqscResponse::default()
     });
