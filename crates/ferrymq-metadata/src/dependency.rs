@@ -1,6 +1,9 @@
 //! The parts of the definitions on which a command's checks can depend, and their digests.
 
-use ferrymq_objects::{AttributeValue, DefinitionKey, Definitions, KeptKind, KeptObject};
+use ferrymq_authority::check_rule_change;
+use ferrymq_objects::{
+    Action, AttributeValue, ChannelRule, Command, DefinitionKey, Definitions, KeptKind, KeptObject,
+};
 use ferrymq_types::QueueManagerName;
 use xxhash_rust::xxh3::Xxh3;
 
@@ -16,6 +19,8 @@ pub enum Dependency {
     TopicUsers(String),
     /// The queue manager's CHLAUTH records.
     ChannelRules,
+    /// No CHLAUTH record conflicts with the one that a single command sets. Others may change, so concurrent scripts do not hinder each other.
+    NoConflictingRule,
 }
 
 impl std::fmt::Display for Dependency {
@@ -26,7 +31,7 @@ impl std::fmt::Display for Dependency {
             Self::Topic(name) => write!(f, "TOPIC({name})"),
             Self::TopicUsers(name) if name.is_empty() => f.write_str("the subscriptions"),
             Self::TopicUsers(name) => write!(f, "the subscriptions of TOPIC({name})"),
-            Self::ChannelRules => f.write_str("the CHLAUTH records"),
+            Self::ChannelRules | Self::NoConflictingRule => f.write_str("the CHLAUTH records"),
         }
     }
 }
@@ -52,6 +57,7 @@ impl Dependency {
             Self::Topic(name) => ("topic", name),
             Self::TopicUsers(name) => ("topic users", name),
             Self::ChannelRules => ("channel rules", ""),
+            Self::NoConflictingRule => ("no conflicting rule", ""),
         }
     }
 
@@ -61,8 +67,29 @@ impl Dependency {
             Self::Topic(name.clone()),
             Self::TopicUsers(name),
             Self::ChannelRules,
+            Self::NoConflictingRule,
         ];
         all.into_iter().find(|it| it.kind_and_name().0 == kind)
+    }
+
+    /// Whether the check that this stands for refuses the command. Most have only a digest.
+    pub(crate) fn refuses(&self, definitions: &Definitions, command: &Command) -> bool {
+        let (
+            Self::NoConflictingRule,
+            Action::SetChannelRule {
+                profile,
+                rule_type,
+                attributes,
+                change,
+            },
+        ) = (self, &command.action)
+        else {
+            return false;
+        };
+        let rule = ChannelRule::from_command(profile, *rule_type, attributes).ok();
+        let objects = definitions.queue_managers.get(&command.queue_manager);
+        rule.zip(objects)
+            .is_some_and(|(rule, objects)| check_rule_change(objects, &rule, *change).is_err())
     }
 
     /// Nodes of different releases compare it, so it must stay the same.

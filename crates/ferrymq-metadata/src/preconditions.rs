@@ -63,6 +63,10 @@ impl Preconditions {
         let mut remembered = now.remembered.iter();
         let queue_manager = match codec::decode_proposal(proposal).ok()? {
             Proposed::Command(command) if remembered.all(|it| it.request != command.request) => {
+                if let Some((refusing, _)) = self.0.iter().find(|(it, _)| it.refuses(now, &command))
+                {
+                    return Some(refusing);
+                }
                 command.queue_manager
             }
             Proposed::Plan(plan) if remembered.all(|it| plan.outcome(it).is_none()) => {

@@ -204,17 +204,13 @@ impl Executor<'_> {
         if !self.local.handle.confirm().await {
             return Answer::failed(ReasonCode::Q_MGR_NOT_AVAILABLE, self.name().as_str());
         }
-        let _turn = match statement {
-            Statement::SetChannelRule { .. } => Some(self.server.security().rule_changes().await),
-            _ => None,
-        };
         if let Err(answer) = statement.check_against(&self.objects()) {
             return *answer;
         }
         let action = statement.action();
         let label_warning = self.unknown_label(&statement);
         match statement {
-            Statement::SetChannelRule { .. } => self.change(action, false).await,
+            Statement::SetChannelRule { .. } => Box::pin(self.set_channel_rule(&statement)).await,
             Statement::CheckChannel { channel, check } => {
                 channel_rules::check_channel(&self.objects(), &channel, &check)
             }

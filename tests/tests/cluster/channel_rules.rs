@@ -110,3 +110,25 @@ async fn chlauth_maps_and_refuses_applications_and_queue_managers() {
         .await;
     assert!(shown.contains("MCAUSER(orders)"), "{shown}");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn regression_two_members_never_both_set_contradicting_records() {
+    let nodes = Nodes::started(3, true).await;
+    for number in [2, 3] {
+        nodes.define(number, "ALTER QMGR UNICLUS(G)").await;
+    }
+    for round in 0..10 {
+        let [one, other] = [("1-5", "a"), ("3-7", "b")].map(|(hosts, user)| {
+            format!("SET CHLAUTH(C{round}) TYPE(ADDRESSMAP) ADDRESS('192.0.2.{hosts}') MCAUSER('{user}')")
+        });
+        let (one, other) = tokio::join!(
+            Box::pin(nodes.mqsc(2, 2, &one)),
+            Box::pin(nodes.mqsc(3, 3, &other))
+        );
+        assert_ne!(one.is_ok(), other.is_ok(), "{one:?} {other:?}");
+        assert_has(
+            &one.and(other).unwrap_err(),
+            "neither record is more specific",
+        );
+    }
+}

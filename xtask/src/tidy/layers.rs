@@ -149,6 +149,7 @@ const CRATES: &[(&str, Layer, May)] = &[
         May::Use(&[
             "ferrymq-types",
             "ferrymq-objects",
+            "ferrymq-authority",
             "ferrymq-store",
             "ferrymq-journal",
             "ferrymq-voter",

@@ -139,3 +139,72 @@ async fn a_precondition_holds_through_other_changes_and_for_a_repetition() {
     }
     metadata.shutdown().await;
 }
+
+#[tokio::test]
+async fn regression_of_concurrent_records_only_those_that_contradict_are_refused() {
+    let node = Node::new();
+    let metadata = start(&node).await;
+    let preconditions = now(&metadata, &Dependency::NoConflictingRule);
+    // Both patterns match CN=ab, and neither is more specific.
+    let pairs = (0..20).flat_map(|n| [(n, "CN=a*", "NOACCESS"), (n, "CN=*b", "CHANNEL")]);
+    let commands = Vec::from_iter((10..).zip(pairs).map(|(number, (n, peer, source))| {
+        let attributes = [
+            ("SSLPEER", AttributeValue::text(peer)),
+            ("USERSRC", AttributeValue::Word(source.into())),
+        ];
+        let action = Action::SetChannelRule {
+            profile: format!("C{n}"),
+            rule_type: ChannelRuleType::PeerName,
+            attributes: attributes.into_iter().collect(),
+            change: RuleChange::Add,
+        };
+        command(number, action)
+    }));
+    let proposals = commands
+        .iter()
+        .map(|it| propose(&metadata, it, &preconditions, false));
+    for pair in futures::future::join_all(proposals).await.chunks(2) {
+        assert_ne!(pair[0].is_ok(), pair[1].is_ok());
+    }
+    metadata.shutdown().await;
+}
+
+/// Nodes of different releases compare them.
+#[tokio::test]
+async fn the_digests_never_change() {
+    let node = Node::new();
+    let metadata = start(&node).await;
+    let (name, mut index) = (define(0, "A").queue_manager, 0);
+    for (number, (_, action)) in (10..).zip(changes(0)) {
+        let mut command = command(number, action);
+        command.author = Some(ferrymq_objects::Author {
+            name: "test".into(),
+            seen: u64::MAX,
+        });
+        command.version = Command::VERSION;
+        index = metadata.propose(&command).await.unwrap().index;
+    }
+    let mut definitions = (*metadata.definitions()).clone();
+    let objects = std::sync::Arc::make_mut(definitions.queue_managers.get_mut(&name).unwrap());
+    objects.channel_rules = [("X0".to_owned(), objects.channel_rules["X0"].clone())]
+        .into_iter()
+        .collect();
+    let id = hex::encode(definitions.queue_managers[&name].attributes.id.as_bytes());
+    for (kind, of, words) in [
+        ("members", "V", format!("{name}\0{id}\0V\0")),
+        ("topic", "T", "T\0X0\0".to_owned()),
+        ("topic users", "T", format!("{name}\0X0\0T\0\0")),
+        ("channel rules", "", format!("X0\0{index}\0")),
+        ("no conflicting rule", "", String::new()),
+    ] {
+        let digest = Dependency::read(kind, of.to_owned())
+            .unwrap()
+            .digest(&definitions, &name);
+        assert_eq!(
+            digest,
+            xxhash_rust::xxh3::xxh3_64(words.as_bytes()),
+            "{kind}"
+        );
+    }
+    metadata.shutdown().await;
+}

@@ -1,4 +1,4 @@
-//! DISPLAY CHLAUTH MATCH(RUNCHECK): what the definitions do not know by themselves.
+//! The commands that compare CHLAUTH records: `SET CHLAUTH` and `DISPLAY CHLAUTH MATCH(RUNCHECK)`.
 
 use std::net::IpAddr;
 
@@ -6,9 +6,39 @@ use ferrymq_authority::{
     Applicant, Identity, PeerCertificateNames, admit, check_user, describe_rule,
     parse_distinguished_name, warning_rules,
 };
-use ferrymq_mqsc::{Answer, ChannelCheck, displayed_rule};
+use ferrymq_metadata::{Dependency, Preconditions};
+use ferrymq_mqsc::{Answer, ChannelCheck, Statement, displayed_rule};
 use ferrymq_objects::{Channel, ChannelRule, OperatorMessage, QueueManager};
-use ferrymq_types::{ChannelName, DistinguishedName};
+use ferrymq_types::{ChannelName, DistinguishedName, ReasonCode};
+
+use super::{Executor, made};
+
+impl Executor<'_> {
+    /// The leader checks the record against the others again, because another member may be setting one.
+    pub(super) async fn set_channel_rule(&self, statement: &Statement) -> Answer {
+        let Some(action) = statement.action() else {
+            return Answer::failed(ReasonCode::UNEXPECTED_ERROR, self.name().as_str());
+        };
+        // Under a leader of release 0.2.0, only this node checks.
+        let _turn = self.server.security().rule_changes().await;
+        let preconditions = Preconditions::new(
+            &self.definitions(),
+            self.name(),
+            [Dependency::NoConflictingRule],
+        );
+        match self.propose(action, &preconditions).await {
+            Ok(committed) => made(&committed),
+            Err(answer) if answer.reason == ReasonCode::CHANGED_MEANWHILE => {
+                let definitions = self.definitions();
+                let objects = definitions.queue_managers.get(self.name());
+                *objects
+                    .and_then(|it| statement.check_against(it).err())
+                    .unwrap_or(answer)
+            }
+            Err(answer) => *answer,
+        }
+    }
+}
 
 /// What the records would make of a partner, and which of them decides.
 pub(super) fn check_channel(
