@@ -41,6 +41,8 @@ pub(crate) enum Origin {
 pub(crate) struct Subscription {
     /// What was asked for: of an application's it is known here alone.
     pub(crate) definition: KeptObject,
+    /// What replaces the definition of a `DEFINE SUB` that has lost its topic object.
+    pub(crate) stand_in: Option<Box<KeptObject>>,
     pub(crate) terms: SubscriptionTerms,
     pub(super) pattern: TopicPattern,
     pub(crate) selector: Option<Arc<Selector>>,
@@ -82,6 +84,7 @@ impl Subscription {
         };
         Ok(Self {
             definition,
+            stand_in: None,
             pattern: pattern.ok_or(ReasonCode::TOPIC_STRING_ERROR)?,
             terms,
             selector,
@@ -215,7 +218,19 @@ impl Subscription {
         topic.as_str().map(str::to_owned)
     }
 
-    /// What is stored of it.
+    /// A stand-in is stored like an application's subscription, because release 0.2.0 deletes the queue of a defined one without a topic.
+    pub(crate) fn stored_row(&self, catalog: &Catalog, number: u64) -> SubscriptionRow {
+        let mut row = self.row(catalog, number);
+        if let Some(stand_in) = &self.stand_in {
+            let attributes = stand_in.to_attributes();
+            row.definition =
+                Vec::from_iter(attributes.iter().map(|(k, v)| (k.to_owned(), v.clone())));
+            row.object = None;
+        }
+        row
+    }
+
+    /// Its row, without regard to a stand-in.
     pub(crate) fn row(&self, catalog: &Catalog, number: u64) -> SubscriptionRow {
         let (object, mut definition) = match self.origin {
             Origin::Command(object) => {

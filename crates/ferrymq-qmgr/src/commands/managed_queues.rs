@@ -1,12 +1,13 @@
 //! Reports the messages that a command discards with the managed queues of subscriptions, and refuses a topic command that would.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use ferrymq_engine::{Reply, Request};
 use ferrymq_mqsc::Answer;
 use ferrymq_objects::{
-    Action, AttributeValue, Definitions, DeleteKind, KeptKind, KeptObject, ObjectKind,
-    OperatorMessage,
+    Action, AttributeValue, Definitions, DeleteKind, KeptKind, KeptName, KeptObject, ObjectKind,
+    OperatorMessage, QueueManager, changed_keys,
 };
 use ferrymq_types::{QueueName, ReasonCode};
 
@@ -44,6 +45,7 @@ pub(super) fn may_delete(action: &Action) -> bool {
 pub(super) struct ManagedQueues {
     /// The name, the managed queue and its depth of each durable subscription that has messages there.
     filled: Vec<(String, String, u64)>,
+    objects: Arc<QueueManager>,
 }
 
 impl Executor<'_> {
@@ -121,10 +123,36 @@ impl Executor<'_> {
                 ))
             }));
         }
-        Some(ManagedQueues { filled })
+        Some(ManagedQueues {
+            filled,
+            objects: self.objects(),
+        })
     }
 
-    /// A warning for each managed queue that had messages and is gone.
+    /// A warning for each subscription that has lost its topic since `before`, and has messages.
+    async fn kept_backlogs(&self, before: &QueueManager) -> Vec<OperatorMessage> {
+        let now = self.objects();
+        if !changed_keys(&before.kept, &now.kept).any(|it| it.kind() == KeptKind::Topic) {
+            return Vec::new();
+        }
+        let filled = self
+            .filled_managed_queues()
+            .await
+            .into_iter()
+            .flat_map(|it| it.filled);
+        let warnings = filled.filter_map(|(name, queue, _)| {
+            let object = now.kept.get(&KeptName::new(KeptKind::Subscription, &name).ok()?)?;
+            (object.terms(before).is_ok() && object.terms(&now).is_err()).then(|| OperatorMessage {
+                id: "FMQ8314W",
+                text: format!(
+                    "Subscription {name} has lost its topic, but publications reached {queue} during this command. Consume them before you run DELETE SUB."
+                ),
+            })
+        });
+        warnings.collect()
+    }
+
+    /// A warning for each managed queue that had messages and is gone, or that has messages and no topic.
     pub(super) async fn discarded(&self, before: ManagedQueues) -> Vec<OperatorMessage> {
         let mut texts = Vec::new();
         if !before.filled.is_empty()
@@ -140,10 +168,11 @@ impl Executor<'_> {
                 }
             }
         }
-        let id = "FMQ8304W";
+        let (id, kept) = ("FMQ8304W", self.kept_backlogs(&before.objects).await);
         texts
             .into_iter()
             .map(|text| OperatorMessage { id, text })
+            .chain(kept)
             .collect()
     }
 }

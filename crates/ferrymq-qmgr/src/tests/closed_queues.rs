@@ -269,3 +269,43 @@ async fn regression_of_a_new_subscription_and_the_deletion_of_its_topic_only_one
     }
     rig.stop().await;
 }
+
+#[tokio::test]
+async fn the_deletion_of_a_topic_names_the_publications_that_arrived_after_its_check() {
+    let rig = Rig::start().await;
+    for command in [
+        "DEFINE TOPIC(T) TOPICSTR('t')",
+        "DEFINE SUB(S) TOPICOBJ(T) DESTCLAS(MANAGED)",
+        "DEFINE QALIAS(WAY) TARGTYPE(TOPIC) TARGET(T)",
+        "SET AUTHREC OBJTYPE(TOPIC) PROFILE(T) PRINCIPAL('alice') AUTHADD(PUB)",
+    ] {
+        assert!(run_on(&rig, 0, command, false).await);
+    }
+    let call = PlanCall {
+        server: rig.server(),
+        local: &first_member(&rig),
+        commands: &[
+            "DELETE TOPIC(T)",
+            "SET CHLAUTH(C) TYPE(BLOCKUSER) USERLIST('x')",
+        ]
+        .map(str::to_owned),
+        who: "rig",
+        asker: None,
+        seen: None,
+    };
+    let (turn, abandoned) = (
+        rig.server().security().rule_changes().await,
+        CancellationToken::new(),
+    );
+    let mut plan = Box::pin(call.apply(&abandoned));
+    // Each round answers one of the few requests that the plan makes before it waits for the lock.
+    for _ in 0..30 {
+        assert!(futures::FutureExt::now_or_never(&mut plan).is_none());
+        assert!(run_on(&rig, 0, "ALTER QLOCAL(Q) DESCR('x')", false).await);
+    }
+    let mut session = rig.session("ALICE", false).await;
+    assert_eq!(session.call(Call::Put(put("WAY", "x"))).await, 0);
+    drop(turn);
+    assert!(matches!(plan.await.as_deref(), Ok([remark]) if remark.id == "FMQ8314W"));
+    rig.stop().await;
+}

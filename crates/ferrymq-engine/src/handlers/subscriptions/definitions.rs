@@ -2,9 +2,7 @@
 
 use std::sync::Arc;
 
-use ferrymq_objects::{
-    KeptKind, KeptName, KeptObject, Queue, QueueManager, SubscriptionTerms, changed_keys,
-};
+use ferrymq_objects::{KeptKind, KeptName, KeptObject, Queue, QueueManager, changed_keys};
 use ferrymq_types::{AttributeValue, CorrelationId, ObjectId, QueueName, ReasonCode, Timestamp};
 
 use super::SubscriptionHandler;
@@ -21,6 +19,7 @@ struct Known {
     pub(crate) managed: Option<(ObjectId, QueueName)>,
     /// Its last topic string.
     topic: Option<String>,
+    has_stand_in: bool,
 }
 
 impl Known {
@@ -31,6 +30,7 @@ impl Known {
             created: subscription.created,
             managed: subscription.managed.clone(),
             topic: Some(subscription.terms.topic.to_string()),
+            has_stand_in: subscription.stand_in.is_some(),
         }
     }
 }
@@ -136,24 +136,59 @@ impl SubscriptionHandler<'_> {
 
     /// A subscription that has lost its topic object gets no more publications, but keeps the messages on its managed queue. A command
     /// is refused for them, so these arrived after its check.
-    fn terms_for_backlog(&self, object: &KeptObject, before: &Known) -> Option<SubscriptionTerms> {
+    fn stand_in(&self, object: &KeptObject, before: &Known) -> Option<Box<KeptObject>> {
         let (queue, _) = before.managed.as_ref()?;
-        self.queues.get(*queue).filter(|it| it.depth() > 0)?;
-        let topic = AttributeValue::text(before.topic.as_ref()?);
+        // The queue stays once it is empty, so that a purge can be undone.
+        self.queues
+            .get(*queue)
+            .filter(|it| before.has_stand_in || it.depth() > 0)?;
+        let replaced = [
+            ("TOPICSTR", AttributeValue::text(before.topic.as_ref()?)),
+            ("REQONLY", AttributeValue::Word("YES".into())),
+        ];
         let others = object
             .kept
             .iter()
-            .filter(|(k, _)| !matches!(*k, "TOPICOBJ" | "TOPICSTR"));
-        let resolved = KeptObject {
+            .filter(|(k, _)| !matches!(*k, "TOPICOBJ" | "TOPICSTR" | "REQONLY" | "EXPIRY"));
+        let stand_in = KeptObject {
             kept: others
                 .map(|(k, v)| (k, v.clone()))
-                .chain([("TOPICSTR", topic)])
+                .chain(replaced)
                 .collect(),
             ..object.clone()
         };
-        let mut terms = resolved.terms(self.catalog.qmgr()).ok()?;
-        terms.request_only = true;
-        terms.destination.is_none().then_some(terms)
+        let terms = stand_in.terms(self.catalog.qmgr()).ok()?;
+        terms.destination.is_none().then(|| Box::new(stand_in))
+    }
+
+    /// Returns a recovered subscription, unless it is the stand-in of a definition. `known` has the rows of defined subscriptions.
+    fn recover_stand_in(
+        &self,
+        number: u64,
+        mut subscription: Subscription,
+        known: &mut BTreeMap<ObjectId, Known>,
+    ) -> Option<Subscription> {
+        let stored = &mut subscription.definition;
+        let defined = self.catalog.qmgr().kept.get(&stored.name);
+        let Some(object) =
+            defined.filter(|it| it.id == stored.id && subscription.terms.request_only)
+        else {
+            return Some(subscription);
+        };
+        if known.contains_key(&object.id) {
+            // The topic came back under release 0.2.0, which gave the definition a second queue.
+            let name = format!("{}.KEPT.{number}", stored.name.as_str());
+            if let Ok(name) = KeptName::new(KeptKind::Subscription, &name) {
+                stored.name = name;
+            }
+            return Some(subscription);
+        }
+        let before = Known {
+            has_stand_in: true,
+            ..Known::of(number, &subscription)
+        };
+        known.insert(object.id, before);
+        None
     }
 
     /// Makes the subscriptions that `concerned` defines, and changes those that are there. One that
@@ -173,10 +208,13 @@ impl SubscriptionHandler<'_> {
                 .map(|(number, it)| Known::of(number, it));
             let before = before.or_else(|| known.remove(&object.id));
             let terms = object.terms(&qmgr).ok();
-            let terms = terms.or_else(|| self.terms_for_backlog(object, before.as_ref()?));
+            let has_lost_topic = before.as_ref().filter(|_| terms.is_none());
+            let stand_in = has_lost_topic.and_then(|before| self.stand_in(object, before));
+            let terms = terms.or_else(|| stand_in.as_ref()?.terms(&qmgr).ok());
             if let (Some(current), Some(terms)) = (current, &terms)
                 && current.terms == *terms
                 && current.definition == *object
+                && current.stand_in == stand_in
             {
                 continue;
             }
@@ -203,6 +241,7 @@ impl SubscriptionHandler<'_> {
                 continue;
             };
             (subscription.messages, subscription.last_message) = received;
+            subscription.stand_in = stand_in;
             let number = before.as_ref().map(|before| before.number);
             let mut unused = None;
             if let Some(before) = before {
@@ -246,7 +285,9 @@ impl SubscriptionHandler<'_> {
     pub(crate) fn recover_subscriptions(&mut self, step: &mut Step<'_>) {
         self.bodies.recovered();
         self.topics.restart_promises(self.catalog, step.now);
-        let rows = self.topics.recovered(self.queues);
+        let mut rows = self.topics.recovered(self.queues);
+        // Defined subscriptions come before their stand-ins.
+        rows.sort_by_key(|row| row.object.is_none());
         let used: BTreeSet<ObjectId> = rows.iter().filter_map(|row| row.managed_queue).collect();
         let mut known = BTreeMap::new();
         for row in rows {
@@ -264,6 +305,7 @@ impl SubscriptionHandler<'_> {
                     created: row.created,
                     managed,
                     topic: Subscription::stored_topic(&row),
+                    has_stand_in: false,
                 };
                 known.insert(object, row);
                 continue;
@@ -277,6 +319,10 @@ impl SubscriptionHandler<'_> {
                     continue;
                 }
                 subscription.managed = managed;
+                let Some(subscription) = self.recover_stand_in(number, subscription, &mut known)
+                else {
+                    continue;
+                };
                 self.protect_queue(&subscription);
                 self.topics.add(number, subscription);
                 self.topics

@@ -391,7 +391,7 @@ impl SubscriptionHandler<'_> {
         if subscription.needs_row(self.catalog) {
             subscription.is_stored = true;
             changes.push(Change::SetSubscription(Box::new(
-                subscription.row(self.catalog, number),
+                subscription.stored_row(self.catalog, number),
             )));
         } else if std::mem::take(&mut subscription.is_stored) {
             changes.push(Change::DeleteSubscription { number });

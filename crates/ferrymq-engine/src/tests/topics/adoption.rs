@@ -70,3 +70,68 @@ fn regression_a_subscription_that_loses_its_topic_object_keeps_its_messages() {
         assert!(b.is_clean());
     }
 }
+
+/// Returns the row that S had while it had its topic.
+fn lose_topic(b: &mut Bench) -> ferrymq_types::SubscriptionRow {
+    b.define(TOPIC, "T", &[("TOPICSTR", "a")]);
+    b.define(SUB, "S", &[("TOPICOBJ", "T"), ("DESTCLAS", "MANAGED")]);
+    b.publish("a", "kept");
+    let row = b.world.rows.subscriptions.values().next().unwrap().clone();
+    b.delete(TOPIC, "T");
+    row
+}
+
+/// That release deletes the queue of a row that names a definition without a topic.
+#[test]
+fn regression_a_subscription_without_its_topic_has_a_row_that_the_last_release_keeps() {
+    let mut b = Bench::new();
+    let defined = lose_topic(&mut b);
+    let row = &b.world.rows.subscriptions[&defined.number];
+    assert_eq!(
+        (row.object, row.managed_queue),
+        (None, defined.managed_queue)
+    );
+    b.world.crash();
+    b.define(TOPIC, "T", &[("TOPICSTR", "a")]);
+    assert_eq!(b.world.rows.subscriptions[&defined.number], defined);
+}
+
+#[test]
+fn regression_a_subscription_without_its_topic_keeps_its_emptied_queue() {
+    let mut b = Bench::new();
+    let defined = lose_topic(&mut b);
+    let queue = b.subscribe(resumed("S")).destination;
+    b.world.crash();
+    b.world.ask(
+        C2,
+        Request::Clear {
+            queue: ferrymq_types::QueueName::new(&queue).unwrap(),
+            who: "test".into(),
+        },
+    );
+    assert_eq!(b.world.depth(&queue), 0);
+    b.define(TOPIC, "OTHER", &[("TOPICSTR", "b")]);
+    b.world.crash();
+    assert_eq!(
+        b.world.rows.subscriptions[&defined.number].managed_queue,
+        defined.managed_queue
+    );
+}
+
+#[test]
+fn a_backlog_gets_its_own_name_if_the_last_release_has_subscribed_again() {
+    let mut b = Bench::new();
+    let mut second = lose_topic(&mut b);
+    let kept = format!("S.KEPT.{}", second.number);
+    (second.number, second.managed_queue) = (second.number + 1000, None);
+    let last = b.world.journal.last_mut().unwrap();
+    last.changes
+        .push(ferrymq_types::Change::SetSubscription(Box::new(second)));
+    b.world.crash();
+    b.define(TOPIC, "T", &[("TOPICSTR", "a")]);
+    b.publish("a", "new");
+    for (name, text) in [(kept.as_str(), "kept"), ("S", "new")] {
+        let queue = b.subscribe(resumed(name)).destination;
+        assert_eq!(b.texts(&queue), [text]);
+    }
+}
