@@ -14,6 +14,8 @@ pub struct PlanReport {
     pub refusals: Vec<(usize, RunMqscResponse)>,
     /// What an applied plan did to messages, or what a check left out.
     pub remarks: Vec<String>,
+    /// From a check: the upgrade is not confirmed, so the caller would have to run the commands one by one.
+    pub is_stepwise: bool,
 }
 
 impl Admin<'_> {
@@ -77,6 +79,7 @@ fn report(total: u64, answer: PlanResponse) -> Result<Option<PlanReport>, Client
     let report = PlanReport {
         refusals: refusals.ok_or(ClientError::UnexpectedAnswer)?,
         remarks: answer.remarks,
+        is_stepwise: answer.is_stepwise,
     };
     Ok((answer.checked == total).then_some(report))
 }

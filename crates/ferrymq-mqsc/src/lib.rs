@@ -84,7 +84,7 @@ pub use list_text::{list_items, list_text};
 pub use managed_queues::deleted_managed_queues;
 pub use own_address::fill_own_address;
 pub use parse::parse;
-pub use partial_plans::check_partial_runs;
+pub use partial_plans::stepwise_order;
 pub use plan::{Change, LineRemark, Proposal, plan, propose};
 pub use plan_order::protecting_records;
 pub use redelivery_preview::dead_letter_problem;

@@ -1,4 +1,4 @@
-//! Orders a plan so that each command is valid after the earlier ones. A cluster whose upgrade is not confirmed runs them one by one, so
+//! Orders a plan so that each command is valid after the earlier ones. A cluster whose upgrade is not confirmed may run them one by one, so
 //! the order must also keep the security if that run stops early.
 //!
 //! The most specific record decides. So records are set from the most specific to the least, and then removed from the least specific
@@ -6,7 +6,7 @@
 //! Queues and channels appear only after the records that protect them, and are deleted before those.
 //!
 //! New CHLAUTH records of one profile keep their order, because exports show it and release 0.2.0 breaks ties by it.
-//! [`crate::check_partial_runs`] finds the plans for which this order is not enough.
+//! No order is safe for every plan, so this one runs only with `--allow-partial`, where [`crate::stepwise_order`] finds none.
 
 use core::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
@@ -104,7 +104,7 @@ impl Placed {
     }
 }
 
-pub(crate) const fn record(change: &Change) -> Option<(&AuthorityProfile, &Entity)> {
+const fn record(change: &Change) -> Option<(&AuthorityProfile, &Entity)> {
     match &change.definition().subject {
         Subject::Authority { profile, entity } => Some((profile, entity)),
         Subject::QueueManager | Subject::Object { .. } | Subject::ChannelRule { .. } => None,

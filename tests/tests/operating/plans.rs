@@ -158,6 +158,7 @@ fn checked_apply(dev: &Node<'_>, changes: &str) -> Child {
     let file = home.file("file", lists(&names) + changes);
     let mut apply = home.command(&["config", "apply", &file, "--yes", "--url", &dev.served.url]);
     let mut apply = apply
+        .arg("--allow-partial")
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
@@ -172,7 +173,7 @@ fn refuse_after_the_check(dev: &Node<'_>) -> String {
         "DEFINE QLOCAL(OLD) MAXDEPTH(7)",
         "SET AUTHREC PROFILE(NEW) OBJTYPE(QUEUE) GROUP('g') AUTHADD(INQ)",
     ]);
-    let changes = "ALTER QMGR DESCR('new')\nDELETE QLOCAL(OLD)\nDEFINE QLOCAL(NEW)\nDEFINE QLOCAL(RACE)\nDEFINE PROCESS(SAME.BATCH)";
+    let changes = "ALTER QMGR DESCR('new')\nDELETE QLOCAL(OLD)\nDEFINE QLOCAL(NEW)\nDEFINE QLOCAL(RACE)\nDEFINE PROCESS(LATER)";
     let apply = checked_apply(dev, changes);
     dev.define(&["DEFINE QLOCAL(RACE)"]);
     let before = export(dev);
@@ -196,7 +197,7 @@ fn until_an_upgrade_is_confirmed_changes_are_made_one_by_one_and_undone() {
     let node = Node::upgraded(&home);
     let error = refuse_after_the_check(&node);
     assert_has(&error, "one by one");
-    assert_has(&error, "undid 4 changes");
+    assert_has(&error, "undid 3 changes");
 
     let apply = |text: &str| {
         node.check(&["config", "apply", &home.file("file", text)], 0)
@@ -243,6 +244,29 @@ fn regression_a_queue_that_cannot_be_replaced_never_gets_the_grants_of_its_succe
     let (_, error) = check(&apply.wait_with_output().unwrap(), 3);
     assert_has(&error, "AMQ8143E");
     assert!(!error.contains("undid"), "{error}");
+}
+
+#[test]
+fn regression_an_undo_neither_repeats_nor_discards_a_publication() {
+    for (change, depth) in [
+        ("DELETE SUB(S)", "CURDEPTH\t1"),
+        ("DEFINE SUB(U) TOPICSTR('t') DEST(COPY)", "CURDEPTH\t2"),
+    ] {
+        let home = Home::new();
+        let node = Node::upgraded(&home);
+        node.define(&[
+            "DEFINE QLOCAL(COPY)",
+            "DEFINE SUB(S) TOPICSTR('t') DEST(COPY)",
+        ]);
+        node.check(&["pub", "t", "x", "--retain"], 0);
+        let race = "DEFINE CHANNEL(RACE) CHLTYPE(RCVR)";
+        let apply = checked_apply(&node, &format!("{change}\n{race}"));
+        node.define(&[race]);
+        let (_, error) = check(&apply.wait_with_output().unwrap(), 3);
+        assert_has(&error, "cannot be undone");
+        assert_has(&error, "partly applied");
+        assert_has(&node.check(&["queue", "show", "COPY"], 0).0, depth);
+    }
 }
 
 const OLD: &str = "DEFINE QLOCAL(GONE)\nDEFINE QLOCAL(WAY)\nDEFINE QLOCAL(SECRET)\nDEFINE QALIAS(PUBLIC) TARGET(SECRET)";

@@ -3,11 +3,13 @@
 use std::collections::BTreeSet;
 
 use ferrymq_authority::{Applicant, Identity, User, admit, check_user, rights, topic_of_alias};
-use ferrymq_objects::{AuthorityObject, KeptObject, QueueManager};
+use ferrymq_objects::{AuthorityObject, KeptObject, ObjectKind, QueueManager};
 use ferrymq_types::QueueName;
 
 use super::planning::{make, queue_manager};
-use crate::{Rehearsal, check_partial_runs, plan, propose, read_script};
+use crate::export::{Definition, Subject, definitions};
+use crate::partial_plans::{LIMITS, TUNING};
+use crate::{Rehearsal, plan, propose, read_script, stepwise_order};
 
 const BASE: &str = "ALTER QMGR AUTHREC(ENABLED)\nDEFINE QLOCAL(OPEN)\nDEFINE QLOCAL(PAY.SECRET)\n";
 
@@ -107,12 +109,15 @@ fn assert_unsafe_plans_are_refused(
         usize::try_from(state >> 33).unwrap() % below
     };
     let (mut accepted, mut harmful) = (0, 0);
-    for _ in 0..200 {
+    for round in 0..5000 {
+        if round >= 200 && accepted > 10 && harmful > 5 {
+            return;
+        }
         let mut scripts = [BASE.to_owned(), BASE.to_owned()];
         for (start, endings) in choices {
             // Half of the definitions are missing at first, so that many plans only add.
             let first = draw(endings.len() * 2);
-            let second = if draw(2) == 0 {
+            let second = if draw(choices.len()) < 4 {
                 draw(endings.len() + 1)
             } else {
                 first
@@ -123,17 +128,25 @@ fn assert_unsafe_plans_are_refused(
         }
         let [before, after] = scripts.each_ref().map(|it| queue_manager(it));
         let changes = plan(before.queue_manager(), after.queue_manager(), |_| true);
-        let is_accepted = check_partial_runs(before.queue_manager(), &changes).is_ok();
+        let order = stepwise_order(before.queue_manager(), &changes);
+        let is_accepted = order.is_ok();
+        // Refused plans only show that `is_unsafe` finds harm.
+        if changes.len() < 2 || (!is_accepted && harmful > 5) {
+            continue;
+        }
+        let order = order.unwrap_or_else(|_| (0..changes.len()).collect());
         let mut now = before.clone();
-        let harms = changes.chunks(1).any(|change| {
-            make(&mut now, change);
+        let harms = order.into_iter().any(|index| {
+            assert_eq!(changes[index].statements().len(), 1);
+            make(&mut now, &changes[index..=index]);
             is_unsafe([&before, &now, &after].map(Rehearsal::queue_manager))
         });
         assert!(!(is_accepted && harms), "{}", scripts.join("\n"));
-        accepted += usize::from(is_accepted && changes.len() > 1);
+        assert!(harms || plan(now.queue_manager(), after.queue_manager(), |_| true).is_empty());
+        accepted += usize::from(is_accepted);
         harmful += usize::from(harms);
     }
-    assert!(accepted > 10 && harmful > 5, "{accepted} {harmful}");
+    panic!("only {accepted} accepted and {harmful} harmful plans were generated");
 }
 
 #[test]
@@ -171,7 +184,8 @@ fn regression_no_part_of_an_accepted_plan_discards_a_publication() {
         "QALIAS(WAY) TARGET(OPEN)",
         "QALIAS(WAY) TARGET(T) TARGTYPE(TOPIC)",
     ];
-    let choices: [(String, &[&str]); 4] = [
+    let choices: [(String, &[&str]); 5] = [
+        ("DEFINE QLOCAL(OPEN) REPLACE".into(), &["DESCR('x')"]),
         ("DEFINE TOPIC(T)".into(), &topics[..2]),
         ("DEFINE".into(), &ways),
         ("DEFINE SUB(S) DEST(OPEN)".into(), &topics),
@@ -179,103 +193,145 @@ fn regression_no_part_of_an_accepted_plan_discards_a_publication() {
     ];
     assert_unsafe_plans_are_refused(&choices, |states| {
         let [before, now, after] = states.map(stored);
-        (0..3).any(|n| before[n] != Some(false) && now[n] == Some(false) && after[n] == Some(true))
+        (0..3).any(|n| before[n] != Some(false) && now[n] == Some(false) && after[n] != Some(false))
+    });
+}
+
+/// The definitions that a message for a queue can meet, with their policies.
+fn route(objects: &QueueManager, start: &str) -> Vec<Definition> {
+    let (all, mut found) = (definitions(objects), Vec::new());
+    let mut pending = vec![start.to_owned()];
+    while let Some(next) = pending.pop() {
+        if !QueueName::new(&next).is_ok_and(|it| objects.queues.contains_key(&it)) {
+            continue;
+        }
+        for it in &all {
+            if matches!(&it.subject, Subject::Object { name, .. } if *name == next)
+                && !found.contains(it)
+            {
+                let links = ["TARGET", "BOQNAME", "RQMNAME", "DLQNAME"].into_iter();
+                pending.extend(
+                    links.filter_map(|link| Some(it.attributes.get(link)?.as_str()?.to_owned())),
+                );
+                found.push(it.clone());
+            }
+        }
+    }
+    found
+}
+
+#[test]
+fn regression_every_route_is_wholly_old_or_wholly_new_during_an_accepted_plan() {
+    let choices: [(String, &[&str]); 6] = [
+        (
+            "DEFINE".into(),
+            &[
+                "QALIAS(A) TARGET(B)",
+                "QALIAS(A) TARGET(Z)",
+                "QREMOTE(A) RNAME(IN) RQMNAME(Z)",
+            ],
+        ),
+        ("DEFINE QLOCAL(B)".into(), &["", "BOQNAME(C)", "BOQNAME(A)"]),
+        ("DEFINE QLOCAL(C)".into(), &["CAPEXPRY(1)", "BOQNAME(Z)"]),
+        (
+            "DEFINE".into(),
+            &[
+                "QLOCAL(Z) USAGE(XMITQ)",
+                "QLOCAL(Z) BOQNAME(B)",
+                "QREMOTE(Z) RQMNAME(FAR)",
+            ],
+        ),
+        (
+            "DEFINE REDELIVERY(B)".into(),
+            &["MAXFAIL(1)", "DLQMODE(SHARED) DLQNAME(D)"],
+        ),
+        ("DEFINE QLOCAL(D)".into(), &["USAGE(DLQ)"]),
+    ];
+    assert_unsafe_plans_are_refused(&choices, |states| {
+        ["A", "B", "C", "Z"].into_iter().any(|start| {
+            let [before, now, after] = states.map(|it| route(it, start));
+            now != before && now != after
+        })
     });
 }
 
 #[test]
-fn everyday_files_are_accepted_and_a_refusal_names_both_changes() {
+fn every_listed_attribute_exists() {
+    let of_queue_manager = &definitions(queue_manager("").queue_manager())[0];
+    let kinds = [
+        ObjectKind::LocalQueue,
+        ObjectKind::SenderChannel,
+        ObjectKind::ServerConnectionChannel,
+    ];
+    for keyword in TUNING.iter().chain(LIMITS) {
+        let is_known = kinds.iter().any(|it| it.attribute(keyword).is_ok());
+        assert!(
+            is_known || of_queue_manager.attributes.get(keyword).is_some(),
+            "{keyword}"
+        );
+    }
+}
+
+#[test]
+fn everyday_files_are_accepted_and_those_with_harmful_parts_are_refused() {
     let before = queue_manager(&format!(
         "{BASE}DEFINE QALIAS(WAY) TARGET(PAY.SECRET)\nDEFINE QALIAS(DANGLING) TARGET(LATER)
-DEFINE SUB(S) TOPICSTR('s') DEST(OPEN)
+DEFINE SUB(S) TOPICSTR('s') DEST(OPEN)\nDEFINE QLOCAL(Q1)\nDEFINE QLOCAL(Q2)
 DEFINE QLOCAL(X) USAGE(XMITQ)\nALTER QMGR DEFXMITQ(X)\nDEFINE QREMOTE(R) RNAME(IN) RQMNAME(FAR)
 DEFINE TOPIC(OLD) TOPICSTR('o')\nDEFINE SUB(O) TOPICOBJ(OLD) DESTCLAS(MANAGED)
-SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET)"
+SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET)
+SET AUTHREC PROFILE(Q1) OBJTYPE(QUEUE) GROUP('g') AUTHADD(NONE)"
     ));
-    let check = |script: &str| {
+    let order = |script: &str| {
         let proposal = propose(&before, &read_script(script), false);
         assert_eq!(proposal.wrong, []);
-        let title = |index: usize| proposal.changes[index].definition().title();
-        let refused = check_partial_runs(before.queue_manager(), &proposal.changes).err();
-        refused.map(|(first, second)| format!("{} {}", title(first), title(second)))
+        let name = |index: usize| match &proposal.changes[index].definition().subject {
+            Subject::Object { name, .. } => name.as_str(),
+            Subject::QueueManager => "QMGR",
+            Subject::Authority { .. } | Subject::ChannelRule { .. } => "record",
+        };
+        let order = stepwise_order(before.queue_manager(), &proposal.changes).ok()?;
+        Some(Vec::from_iter(order.into_iter().map(name)).join(" "))
     };
-    for script in [
-        "ALTER QMGR MAXUMSGS(7)\nDEFINE QLOCAL(A)\nALTER QLOCAL(OPEN) MAXDEPTH(9)\nDEFINE REDELIVERY(A) MAXFAIL(3)",
-        "DEFINE QLOCAL(A)\nALTER QALIAS(WAY) TARGET(A)",
-        "ALTER QMGR PERFMEV(ENABLED)\nALTER QLOCAL(PAY.SECRET) PUT(DISABLED)\nALTER QALIAS(WAY) PUT(DISABLED)",
-        "ALTER QLOCAL(OPEN) BOQNAME(B1)\nALTER QLOCAL(PAY.SECRET) BOQNAME(B2)",
-        "DEFINE QLOCAL(A)\nDEFINE QALIAS(B) TARGET(A)\nDEFINE TOPIC(T) TOPICSTR('t')\nDEFINE SUB(U) TOPICOBJ(T) DEST(A)",
-        "DELETE SUB(S)\nDELETE QALIAS(WAY)\nDELETE QLOCAL(OPEN)\nDEFINE QLOCAL(A)",
-        "DEFINE QLOCAL(BANK) USAGE(XMITQ)\nDEFINE CHANNEL(IN) CHLTYPE(RCVR)
-SET CHLAUTH(IN) TYPE(SSLPEERMAP) SSLPEER('CN=bank') USERSRC(MAP) MCAUSER('bank')
+    for (script, wanted) in [
+        ("ALTER QMGR MAXUMSGS(99999)\nDEFINE QLOCAL(A)\nALTER QLOCAL(OPEN) DESCR('x')\nDEFINE REDELIVERY(A) MAXFAIL(3)", "QMGR OPEN A A"),
+        ("DEFINE QLOCAL(Z)\nALTER QALIAS(WAY) TARGET(Z)", "Z WAY"),
+        ("DEFINE QLOCAL(Z) USAGE(XMITQ)\nALTER QREMOTE(R) RQMNAME(Z)", "Z R"),
+        ("DEFINE QLOCAL(Z)\nALTER QMGR DEADQ(Z)", "Z QMGR"),
+        ("DEFINE QLOCAL(Z)\nDEFINE SUB(U) TOPICSTR('t') DEST(Z)", "Z U"),
+        ("ALTER QMGR PERFMEV(ENABLED) ACCTQ(ON)\nALTER QALIAS(WAY) PUT(DISABLED)", "QMGR WAY"),
+        ("ALTER QLOCAL(Q1) BOQNAME(Z)\nALTER QLOCAL(Q2) BOQNAME(Z)\nDEFINE QLOCAL(Z)", "Z Q1 Q2"),
+        ("DELETE QLOCAL(Q1)\nDEFINE QLOCAL(A)", "Q1 A record"),
+        ("DEFINE QLOCAL(BANK) USAGE(XMITQ) TRIGDATA(OUT)\nDEFINE QREMOTE(A) RNAME(A) RQMNAME(BANK)
+DEFINE CHANNEL(OUT) CHLTYPE(SDR) CONNAME('bank') XMITQ(BANK)\nDEFINE CHANNEL(IN) CHLTYPE(RCVR)
 SET CHLAUTH(IN) TYPE(ADDRESSMAP) ADDRESS('*') USERSRC(NOACCESS)
-SET AUTHREC PROFILE(OPEN) OBJTYPE(QUEUE) PRINCIPAL('bank') AUTHADD(PUT)
-SET AUTHREC PROFILE(BANK) OBJTYPE(QUEUE) GROUP('g') AUTHADD(NONE)",
+SET AUTHREC PROFILE(BANK) OBJTYPE(QUEUE) GROUP('g') AUTHADD(NONE)", "record record BANK A IN OUT"),
     ] {
-        assert_eq!(check(script), None, "{script}");
+        assert_eq!(order(script).as_deref(), Some(wanted), "{script}");
     }
-    for (script, pair) in [
-        (
-            "DEFINE TOPIC(LATER) TOPICSTR('l')\nDEFINE SUB(U) TOPICOBJ(LATER) DEST(OPEN)",
-            "TOPIC('LATER') SUB('U')",
-        ),
-        (
-            "ALTER SUB(S) SELECTOR('a = 1')\nDEFINE SUB(U) TOPICSTR('s') DEST(WAY)",
-            "SUB('S') SUB('U')",
-        ),
-        (
-            "ALTER TOPIC(OLD) TOPICSTR('n')\nDEFINE SUB(U) TOPICSTR('o') DEST(WAY)",
-            "TOPIC('OLD') SUB('U')",
-        ),
-        (
-            "ALTER QALIAS(WAY) TARGTYPE(TOPIC) TARGET(OLD)\nDEFINE SUB(U) TOPICSTR('o') DEST(OPEN)",
-            "QALIAS('WAY') SUB('U')",
-        ),
-        (
-            "DEFINE QALIAS(A) TARGTYPE(TOPIC) TARGET(OLD)\nDEFINE SUB(U) TOPICSTR('o') DEST(OPEN)",
-            "QALIAS('A') SUB('U')",
-        ),
-        (
-            "DELETE SUB(S)\nALTER QALIAS(WAY) TARGET(OPEN)",
-            "SUB('S') QALIAS('WAY')",
-        ),
-        (
-            "ALTER QALIAS(WAY) TARGET(R)\nALTER QLOCAL(X) GET(DISABLED)",
-            "QALIAS('WAY') QLOCAL('X')",
-        ),
-        (
-            "DELETE SUB(S)\nDEFINE SUB(U) TOPICSTR('s/#') DEST(WAY)",
-            "SUB('S') SUB('U')",
-        ),
-        (
-            "DELETE SUB(O)\nDEFINE SUB(U) TOPICSTR('o') DEST(WAY)",
-            "SUB('O') SUB('U')",
-        ),
-        (
-            "DELETE SUB(S)\nALTER TOPIC(OLD) TOPICSTR('s')",
-            "SUB('S') TOPIC('OLD')",
-        ),
-        (
-            "DELETE SUB(S)\nDEFINE SUB(U) TOPICSTR('s') DEST(OPEN)",
-            "SUB('S') SUB('U')",
-        ),
-        (
-            "ALTER QMGR AUTHREC(DISABLED)\nALTER QALIAS(WAY) TARGET(OPEN)",
-            "QMGR QALIAS('WAY')",
-        ),
-        (
-            "ALTER QALIAS(DANGLING) TARGET(PAY.SECRET)\nALTER QALIAS(WAY) TARGET(OPEN)",
-            "QALIAS('DANGLING') QALIAS('WAY')",
-        ),
-        (
-            "DELETE TOPIC(OLD)\nALTER SUB(O) TOPICOBJ('') TOPICSTR('o')",
-            "TOPIC('OLD') SUB('O')",
-        ),
-        (
-            "DELETE QLOCAL(OPEN)\nALTER SUB(S) DEST(WAY)",
-            "QLOCAL('OPEN') SUB('S')",
-        ),
+    for script in [
+        "DEFINE TOPIC(LATER) TOPICSTR('l')\nDEFINE SUB(U) TOPICOBJ(LATER) DEST(OPEN)",
+        "ALTER SUB(S) SELECTOR('a = 1')\nDEFINE SUB(U) TOPICSTR('s') DEST(WAY)",
+        "ALTER TOPIC(OLD) TOPICSTR('n')\nDEFINE SUB(U) TOPICSTR('o') DEST(WAY)",
+        "ALTER QALIAS(WAY) TARGTYPE(TOPIC) TARGET(OLD)\nDEFINE SUB(U) TOPICSTR('o') DEST(OPEN)",
+        "DEFINE QALIAS(A) TARGTYPE(TOPIC) TARGET(OLD)\nDEFINE SUB(U) TOPICSTR('o') DEST(OPEN)",
+        "DELETE SUB(S)\nALTER QALIAS(WAY) TARGET(OPEN)",
+        "ALTER QALIAS(WAY) TARGET(R)\nALTER QLOCAL(X) GET(DISABLED)",
+        "DELETE SUB(S)\nDEFINE SUB(U) TOPICSTR('s/#') DEST(WAY)",
+        "DELETE SUB(S)\nALTER TOPIC(OLD) TOPICSTR('s')",
+        "ALTER QMGR AUTHREC(DISABLED)\nALTER QALIAS(WAY) TARGET(OPEN)",
+        "ALTER QALIAS(DANGLING) TARGET(PAY.SECRET)\nALTER QALIAS(WAY) TARGET(OPEN)",
+        "DELETE TOPIC(OLD)\nALTER SUB(O) TOPICOBJ('') TOPICSTR('o')",
+        "DELETE QLOCAL(OPEN)\nALTER SUB(S) DEST(WAY)",
+        "DEFINE REDELIVERY('PAY.>') DLQEXPIRY(1)\nDEFINE REDELIVERY(PAY.SECRET) DLQEXPIRY(0)",
+        "DEFINE REDELIVERY(Q1) MAXFAIL(1)\nALTER QLOCAL(Q1) BOQNAME(PAY.SECRET)",
+        "DELETE SUB(O)\nDELETE QALIAS(WAY)",
+        "DEFINE SUB(U) TOPICOBJ(OLD) DEST(OPEN)\nSET AUTHREC PROFILE(OLD) OBJTYPE(TOPIC) GROUP('g') AUTHADD(PUB)",
+        "DELETE QREMOTE(R)\nDEFINE QLOCAL(R) USAGE(XMITQ)",
+        "ALTER QALIAS(WAY) TARGET(Q1)\nALTER QLOCAL(Q1) CAPEXPRY(9)",
+        "ALTER SUB(S) DESTQMGR(X)\nALTER QREMOTE(R) RQMNAME(NEAR)",
+        "DEFINE QLOCAL(A) BOQNAME(B)\nDEFINE QLOCAL(B) BOQNAME(A)",
     ] {
-        assert_eq!(check(script).as_deref(), Some(pair));
+        assert_eq!(order(script), None, "{script}");
     }
 }

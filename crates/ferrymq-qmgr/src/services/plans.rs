@@ -86,6 +86,7 @@ fn response(
         checked: total,
         refusals: refusals.collect(),
         remarks: remarks.iter().map(ToString::to_string).collect(),
+        is_stepwise: false,
     })
 }
 
@@ -184,10 +185,11 @@ impl PlansService {
             id: "FMQ8310W",
             text: "Until all nodes run this release and an upgrade is confirmed, these changes would be made one by one.".to_owned(),
         });
-        response(
-            plan.total,
-            call.check().await.map(|()| Vec::from_iter(warning)),
-        )
+        let checked = call.check().await.map(|()| Vec::from_iter(warning));
+        Ok(pb::PlanResponse {
+            is_stepwise,
+            ..response(plan.total, checked)?
+        })
     }
 
     async fn run(

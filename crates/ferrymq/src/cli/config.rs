@@ -32,6 +32,9 @@ pub(crate) enum ConfigCommand {
         /// Show and check the changes without applying them
         #[arg(long)]
         dry_run: bool,
+        /// Until an upgrade is confirmed, make the changes one by one even if a part of them could expose or lose messages
+        #[arg(long)]
+        allow_partial: bool,
     },
     /// Import another product's script or configuration, and report the result of each line
     Import {

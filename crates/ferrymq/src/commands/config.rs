@@ -34,7 +34,8 @@ pub(crate) async fn run(
             plan,
             based_on,
             dry_run,
-        } => apply::run(invocation, &plan, based_on, dry_run).await,
+            allow_partial,
+        } => apply::run(invocation, &plan, based_on, dry_run, allow_partial).await,
         ConfigCommand::Import {
             from,
             file,

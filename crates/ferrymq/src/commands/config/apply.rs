@@ -26,6 +26,7 @@ pub(super) async fn run(
     args: &PlanArgs,
     based_on: Option<u64>,
     dry_run: bool,
+    allow_partial: bool,
 ) -> Result<(), Failure> {
     let (connected, before, changes, version) = planned(invocation, args).await?;
     let based_on = based_on.unwrap_or(version);
@@ -40,22 +41,18 @@ pub(super) async fn run(
             .collect(),
     );
     // Other changes may rely on the deletion of a queue that stays, so the rest is checked again.
-    let unchecked = loop {
+    let (remarks, is_stepwise) = loop {
         let refused = plan.refused();
-        let unchecked = Box::pin(plan.check(invocation, &connected, based_on)).await?;
+        let checked = Box::pin(plan.check(invocation, &connected, based_on)).await?;
         plan.keep_protecting_records(&before);
         if plan.refused() == refused || plan.0.iter().any(Step::blocks) {
-            break unchecked;
+            break checked;
         }
     };
-    // The node says so if it cannot take the plan whole, unless it is too old to check one.
-    let is_stepwise = unchecked
-        .as_ref()
-        .is_none_or(|all| all.iter().any(|it| it.starts_with("FMQ8310W")));
     if is_stepwise && !plan.0.iter().any(Step::blocks) {
-        stepwise::refuse_if_unsafe(&mut plan, &before)?;
+        stepwise::prepare(&mut plan, &before, allow_partial)?;
     }
-    for remark in unchecked.iter().flatten().filter(|_| dry_run) {
+    for remark in remarks.iter().filter(|_| dry_run) {
         invocation.output.remark(remark);
     }
     if invocation.output.is_text() {
@@ -70,7 +67,8 @@ pub(super) async fn run(
         if removed > 0 && !invocation.options.yes {
             confirm(invocation, removed)?;
         }
-        result = Box::pin(plan.execute(invocation, connected, &before, based_on)).await;
+        result =
+            Box::pin(plan.execute(invocation, connected, &before, based_on, allow_partial)).await;
         invocation.done = None;
     }
     let changes: Vec<_> = plan.0.iter().map(Step::document).collect();
@@ -154,16 +152,16 @@ impl Plan {
             .ok_or(ClientError::UnexpectedAnswer)
     }
 
-    /// Returns what the check has left out, or `None` if the node cannot check a plan.
+    /// Returns the node's remarks, and whether the commands must run one by one.
     async fn check(
         &mut self,
         invocation: &Invocation,
         connected: &Connected,
         based_on: u64,
-    ) -> Result<Option<Vec<String>>, Failure> {
+    ) -> Result<(Vec<String>, bool), Failure> {
         let (steps, statements) = self.statements();
         if steps.is_empty() {
-            return Ok(Some(Vec::new()));
+            return Ok((Vec::new(), false));
         }
         let commands = statements.iter().map(ToString::to_string).collect();
         let client = client_for_plan(invocation, connected, steps.len());
@@ -175,12 +173,12 @@ impl Plan {
             invocation.output.remark(
                 "warning: the node's release cannot check a plan, so it may still refuse a change",
             );
-            return Ok(None);
+            return Ok((Vec::new(), true));
         };
         for (index, answer) in report.refusals {
             self.step(steps.get(index))?.refusal = Some(answer);
         }
-        Ok(Some(report.remarks))
+        Ok((report.remarks, report.is_stepwise))
     }
 
     /// The steps, not refused so far, that would open a queue that stays.
@@ -215,6 +213,7 @@ impl Plan {
         connected: Connected,
         before: &Rehearsal,
         based_on: u64,
+        allow_partial: bool,
     ) -> Result<(), Failure> {
         let (steps, statements) = self.statements();
         if steps.is_empty() {
@@ -231,6 +230,11 @@ impl Plan {
         {
             Ok(Some(report)) => report,
             Ok(None) => {
+                // A node other than the one that checked the plan may be answering.
+                stepwise::prepare(self, before, allow_partial)?;
+                if self.0.iter().any(Step::blocks) {
+                    return Ok(());
+                }
                 return stepwise::execute(self, invocation, connected, before, based_on).await;
             }
             Err(error) => return Err(unanswered(invocation, error)),

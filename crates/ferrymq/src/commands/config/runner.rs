@@ -78,21 +78,11 @@ impl Runner {
         Ok((!succeeded(&answer)).then(|| answer.lines.join(" ")))
     }
 
-    /// Whether further commands have already run, in the batch of the last answer.
-    pub(super) fn has_answers(&self) -> bool {
-        !self.answers.is_empty()
-    }
-
-    /// Replaces the commands that have not been sent. The new ones may overwrite what the earlier ones changed.
+    /// Replaces the commands that have not been sent. The new ones go singly, and may overwrite what the earlier ones changed.
     pub(super) fn continue_with(&mut self, pending: VecDeque<Statement>) {
-        self.send_singly(&pending);
-        self.pending = pending;
-    }
-
-    /// Keeps these commands out of batches, so that the caller has all answers up to theirs before a later one runs.
-    pub(super) fn send_singly<'a>(&mut self, commands: impl IntoIterator<Item = &'a Statement>) {
         self.overwritten
-            .extend(commands.into_iter().filter_map(|it| it.action()?.key()));
+            .extend(pending.iter().filter_map(|it| it.action()?.key()));
+        self.pending = pending;
     }
 
     pub(super) async fn next_answer(
@@ -106,8 +96,10 @@ impl Runner {
             .answers
             .pop_front()
             .ok_or(ClientError::UnexpectedAnswer)?;
-        for discard in answer.lines.iter().filter(|it| it.starts_with("FMQ8304W")) {
-            invocation.output.remark(discard);
+        let is_about_messages =
+            |line: &&String| line.starts_with("FMQ8304W") || line.starts_with("FMQ8314W");
+        for warning in answer.lines.iter().filter(is_about_messages) {
+            invocation.output.remark(warning);
         }
         Ok(answer)
     }

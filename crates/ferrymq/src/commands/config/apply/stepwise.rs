@@ -1,9 +1,12 @@
 //! Applies a plan command by command, for a cluster that cannot take it whole: one of release 0.2.0, or one whose upgrade is not
 //! confirmed. After a refusal the earlier commands are undone. A run that is cut off leaves the beginning of the plan, so a plan
-//! is refused if that could expose messages.
+//! is refused unless that is known to be safe.
+
+use std::collections::VecDeque;
 
 use ferrymq_client::admin_wire::RunMqscResponse;
-use ferrymq_mqsc::{Change, Rehearsal, Statement, Subject, check_partial_runs};
+use ferrymq_mqsc::{Change, Rehearsal, Subject, stepwise_order};
+use ferrymq_objects::{KeptKind, ObjectKind};
 use ferrymq_types::ReasonCode;
 
 use super::Plan;
@@ -15,11 +18,12 @@ use crate::output::plural;
 
 const REMEDY: &str = "`config diff` shows the rest, and repeating the command applies it";
 
-/// Refuses a change that must not remain without a later one. Otherwise returns the commands that must not share a batch.
-pub(super) fn refuse_if_unsafe(
+/// Gives the plan an order that is safe to interrupt. If there is none, it refuses a change, unless `allow_partial` is set.
+pub(super) fn prepare(
     plan: &mut Plan,
     before: &Rehearsal,
-) -> Result<Option<Vec<Statement>>, Failure> {
+    allow_partial: bool,
+) -> Result<(), Failure> {
     let open = plan
         .0
         .iter()
@@ -27,22 +31,28 @@ pub(super) fn refuse_if_unsafe(
         .filter(|(_, it)| it.refusal.is_none());
     let (steps, changes): (Vec<_>, Vec<_>) =
         open.map(|(index, it)| (index, it.change.clone())).unzip();
-    let (first, second) = match check_partial_runs(before.queue_manager(), &changes) {
-        Ok(last_narrowing) => {
-            let change = last_narrowing.and_then(|index| changes.get(index));
-            return Ok(Some(change.map(Change::statements).unwrap_or_default()));
+    let (first, second) = match stepwise_order(before.queue_manager(), &changes) {
+        Ok(order) => {
+            for (index, change) in steps
+                .iter()
+                .zip(order.iter().filter_map(|it| changes.get(*it)))
+            {
+                plan.step(Some(index))?.change = change.clone();
+            }
+            return Ok(());
         }
+        Err(_) if allow_partial => return Ok(()),
         Err(pair) => pair,
     };
     let other = plan.step(steps.get(second))?.change.definition().title();
     plan.step(steps.get(first))?.refusal = Some(RunMqscResponse {
         reason: ReasonCode::NODES_TOO_OLD.get(),
         lines: vec![format!(
-            "FMQ8311E: This cluster makes changes one by one, and this one could expose or lose messages until {other} is changed too. Upgrade all nodes and run `ferrymq cluster upgrade --confirm`, or stop the affected applications and make the changes with `ferrymq mqsc`."
+            "FMQ8311E: This cluster makes changes one by one, and messages could be exposed or lost between this change and that of {other}. Upgrade all nodes and run `ferrymq cluster upgrade --confirm`. If the changes are unrelated, or their applications and channels are stopped, add --allow-partial instead."
         )],
         ..RunMqscResponse::default()
     });
-    Ok(None)
+    Ok(())
 }
 
 /// Whether the plan gives the name to a queue of another kind. The authority records for that one must not reach the old one.
@@ -60,24 +70,18 @@ pub(super) async fn execute(
     before: &Rehearsal,
     based_on: u64,
 ) -> Result<(), Failure> {
-    let Some(unbatched) = refuse_if_unsafe(plan, before)? else {
-        return Ok(());
-    };
     let (steps, statements) = plan.statements();
     if steps.len() > 1 {
         invocation.output.remark(
             "warning: until all nodes run this release and an upgrade is confirmed (`ferrymq cluster upgrade`), the changes are made one by one; an interruption leaves a part of them",
         );
     }
-    let mut runner = Runner::new(connected, based_on, statements.into());
-    runner.send_singly(&unbatched);
-    let (mut inverses, mut is_blocked) = (Vec::new(), false);
+    let mut runner = Runner::new(connected, based_on, VecDeque::new());
+    runner.continue_with(statements.into());
+    let mut inverses = Vec::new();
     // For Ctrl-C and a timeout.
     invocation.done = Some(format!("the file may be partly applied; {REMEDY}"));
     for index in &steps {
-        if is_blocked && !runner.has_answers() {
-            break;
-        }
         let answer = runner.next_answer(invocation).await;
         let answer = answer.inspect_err(|_| {
             let failure = unfinished(inverses.len());
@@ -95,13 +99,12 @@ pub(super) async fn execute(
         {
             plan.step(Some(index))?.is_required = true;
         }
-        is_blocked |= plan.step(Some(index))?.blocks();
         if is_in_doubt {
             return Err(unfinished(inverses.len()));
         }
-    }
-    if is_blocked {
-        undo(invocation, runner, &inverses).await?;
+        if plan.step(Some(index))?.blocks() {
+            return undo(invocation, runner, &inverses).await;
+        }
     }
     Ok(())
 }
@@ -122,8 +125,20 @@ async fn undo(
 ) -> Result<(), Failure> {
     for (earlier, inverse) in inverses.iter().enumerate().rev() {
         for statement in inverse.statements() {
-            runner.continue_with([statement].into());
-            let refusal = runner.next_refusal(invocation).await;
+            let refusal = if matches!(
+                inverse.definition().subject,
+                Subject::Object {
+                    kind: ObjectKind::Kept(KeptKind::Subscription),
+                    ..
+                }
+            ) {
+                Ok(Some(
+                    "that could discard publications, or repeat retained ones".to_owned(),
+                ))
+            } else {
+                runner.continue_with([statement].into());
+                runner.next_refusal(invocation).await
+            };
             if let Some(why) = refusal.unwrap_or_else(|failure| Some(failure.sentence())) {
                 let subject = inverse.definition().title();
                 invocation
