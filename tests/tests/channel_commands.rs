@@ -7,6 +7,7 @@ use ferrymq_tests::wait::{eventually, require, until};
 use ferrymq_types::{
     MESSAGE_LENGTH_MAX, MessageDescriptor, PcfMessage, PcfParameter, PcfValue, ReasonCode,
 };
+use nix::sys::signal::Signal;
 
 const CURRENT: &str = "DISPLAY CHSTATUS(QM1.TO.QM2) ALL";
 const SAVED: &str = "DISPLAY CHSTATUS(QM1.TO.QM2) SAVED ALL";
@@ -578,4 +579,33 @@ async fn a_receiver_sends_what_nobody_takes_to_a_dead_letter_queue_elsewhere() {
     nodes.define(2, "DELETE QLOCAL(IN)").await;
     send(&nodes, "lost").await;
     nodes.wait_depth(1, "IN", 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn regression_a_sender_takes_no_message_while_its_deletion_waits_for_a_member() {
+    let nodes = Nodes::started(3, true).await;
+    for number in [1, 3] {
+        nodes.define(number, "ALTER QMGR UNICLUS(G)").await;
+    }
+    nodes.link(1, 2).await;
+    nodes.define(1, "ALTER QLOCAL(QM2) NOTRIGGER").await;
+    nodes.pause(3);
+    let meanwhile = async {
+        nodes.wait_depth(1, "SYSTEM.CHANNEL.SYNCQ", 1).await;
+        nodes.define(1, "START CHANNEL(QM1.TO.QM2)").await;
+        send(&nodes, "one").await;
+        let status = nodes.define(1, "DISPLAY QSTATUS(QM2) ALL").await;
+        assert!(status.contains("until a DELETE CHANNEL"), "{status}");
+        nodes.signal(3, Signal::SIGCONT);
+    };
+    tokio::join!(
+        Box::pin(nodes.define(1, "DELETE CHANNEL(QM1.TO.QM2)")),
+        Box::pin(meanwhile)
+    );
+    assert_eq!(
+        (nodes.depth(1, "QM2").await, nodes.depth(2, "IN").await),
+        (1, 0)
+    );
+    nodes.link(1, 2).await;
+    assert_eq!(received(&nodes, 1).await, ["one"]);
 }

@@ -44,7 +44,7 @@ use crate::channels::{ChannelCommandError, Partner};
 use crate::engine_thread::handle::unexpected;
 use crate::error::RunError;
 use crate::ids;
-use crate::queue_managers::LocalQueueManager;
+use crate::queue_managers::{Closable, LocalQueueManager};
 use crate::replication::placement;
 use crate::security::{MONITOR_USER, is_display};
 use crate::text::shorten;
@@ -515,14 +515,10 @@ impl Executor<'_> {
         {
             return answer;
         }
-        let others = self.others(&attempt.definitions, &action, name);
         let queue = match kind {
             DeleteKind::Kind(ObjectKind::LocalQueue) => QueueName::new(name).ok(),
             DeleteKind::Channel => {
-                if let Err(answer) = self.check_unused(name, &others).await {
-                    return *answer;
-                }
-                None
+                return Box::pin(self.delete_channel(name, action, attempt)).await;
             }
             DeleteKind::Kind(
                 ObjectKind::RemoteQueue
@@ -553,6 +549,7 @@ impl Executor<'_> {
         {
             return answer;
         }
+        let others = self.others(&attempt.definitions, &action, name);
         if let Some(queue) = &closed
             && let Err(answer) = self.close_for_deletion(queue, purge, &others).await
         {
@@ -564,7 +561,7 @@ impl Executor<'_> {
                 "FMQ8312W: The messages of {queue} were purged before this failure."
             ));
         }
-        let closed = Vec::from_iter(closed.map(|queue| (queue, others)));
+        let closed = Vec::from_iter(closed.map(|queue| (Closable::Queue(queue), others)));
         Box::pin(self.reopen(closed, outcome(&proposed))).await;
         proposed.map_or_else(|answer| *answer, |committed| made(&committed))
     }

@@ -1,7 +1,8 @@
 //! The queue managers that run on this node, with their channels.
 
 pub(crate) mod announcements;
-pub(crate) mod closed_queues;
+mod closable;
+pub(crate) mod closed_objects;
 mod fence;
 pub(crate) mod supervisor;
 
@@ -23,7 +24,8 @@ use crate::engine_thread::handle::QueueManagerHandle;
 use crate::home_view::HomeView;
 use crate::host::Host;
 use crate::ids;
-use closed_queues::ClosedQueues;
+pub(crate) use closable::Closable;
+use closed_objects::ClosedObjects;
 
 /// How long a definition may take from the leader to the queue manager that it concerns.
 pub(crate) const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -84,7 +86,7 @@ pub(crate) struct QueueManagers {
     failed: watch::Sender<BTreeMap<QueueManagerName, String>>,
     /// Held while a queue manager is restarted.
     restarting: tokio::sync::Mutex<()>,
-    closed_queues: ClosedQueues,
+    closed_objects: ClosedObjects,
 }
 
 impl QueueManagers {
@@ -95,7 +97,7 @@ impl QueueManagers {
             served: watch::Sender::new(0),
             failed: watch::Sender::default(),
             restarting: tokio::sync::Mutex::default(),
-            closed_queues: ClosedQueues::default(),
+            closed_objects: ClosedObjects::default(),
         }
     }
 
@@ -103,8 +105,8 @@ impl QueueManagers {
         &self.host
     }
 
-    pub(crate) const fn closed_queues(&self) -> &ClosedQueues {
-        &self.closed_queues
+    pub(crate) const fn closed_objects(&self) -> &ClosedObjects {
+        &self.closed_objects
     }
 
     /// The definitions that the running queue managers have.

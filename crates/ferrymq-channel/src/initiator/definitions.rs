@@ -23,11 +23,9 @@ impl Initiator {
         let before = core::mem::replace(&mut self.objects, objects);
         // As the engine does: a channel that is deleted and defined again is not stopped.
         self.stopped.retain(|name| {
-            let was_defined = before
-                .channels
-                .get(name)
-                .is_some_and(|it| !matches!(it, Channel::ClusterSender(_)));
-            !was_defined || self.objects.channels.contains_key(name)
+            let id = self.objects.channels.get(name).map(|it| it.base().id);
+            let old = before.channels.get(name);
+            old.is_none_or(|it| matches!(it, Channel::ClusterSender(_)) || Some(it.base().id) == id)
         });
         self.adopt_channels(effects);
         self.check_affected_triggers(&before, effects);
@@ -56,8 +54,11 @@ impl Initiator {
     pub(super) fn adopt_channels(&mut self, effects: &mut Effects) {
         let objects = Arc::clone(&self.objects);
         self.ends.retain(|name, end| {
-            let is_kept = match end.role {
-                Role::Sender(_) => objects.sender(name).is_some(),
+            let is_kept = match &end.role {
+                // A plan can delete a sender and define its name again. The old machine may have starts waiting.
+                Role::Sender(known) => objects.sender(name).is_some_and(|it| {
+                    known.partner.is_some() || it.base.id == known.channel.base.id
+                }),
                 Role::Requester(_) => {
                     matches!(objects.channels.get(name), Some(Channel::Requester(_)))
                 }

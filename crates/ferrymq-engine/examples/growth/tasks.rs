@@ -118,11 +118,11 @@ mod tests {
         backup/participant::pin backup/prepared::keep channels/locator::until_active
         channels/receiver_task::memory_poll channels/receiver_task::next channels/requester_task::run
         channels/saved_state::close channels/saved_state::keep_current channels/sender_task::reached
-        queue_managers/closed_queues::close_in_engine queue_managers/closed_queues::start_timer dynamic_queues::before_creation
+        queue_managers/closed_objects::close_in_engine queue_managers/closed_objects::start_timer dynamic_queues::before_creation
         engine_thread/handle::reserve engine_thread/reads::patiently engine_thread/sync_delay::receive_before
         engine_thread/unstored::write_batch events::over homes/claims::await_change host::pause
         logging/buffer::write_line network::shared_connection network_thread::serve node/hosting::catch_up
-        node/hosting::propose queue_managers/fence::fence_queues queue_managers::wait_channels
+        node/hosting::propose queue_managers/fence::fence_objects queue_managers::wait_channels
         replication/copies::local replication/definitions::check_successor replication/failover_wait::wait_for_active
         replication/mod::check_recovery replication/mod::next_poll replication/placement::replicate_configured
         replication/replica_task::wait security/call::wait_before_answer security/gateway::sign_in

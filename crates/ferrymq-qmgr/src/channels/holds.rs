@@ -120,7 +120,7 @@ pub(crate) async fn diagnose(
     }
     let (connection, objects) = (channels.handle().connect(), channels.handle().objects());
     // Read the states first: a sender that has stopped changes its row no more.
-    let instances = channels.senders();
+    let (instances, closed) = (channels.senders(), channels.closed_senders());
     let Reply::Channels { senders: rows, .. } = connection.ask(Request::ChannelRows).await? else {
         return Err(unexpected());
     };
@@ -172,7 +172,13 @@ pub(crate) async fn diagnose(
                     .map_or(idle, |put| idle.min(now.since(put)))
             }),
         };
-        let hold = sender.hold();
+        let hold = sender.hold().map(|hold| {
+            if closed.contains(name) {
+                explanation::closed(name)
+            } else {
+                hold
+            }
+        });
         diagnosis
             .channels
             .extend(hold.clone().map(|hold| (name.clone(), hold)));

@@ -1,5 +1,6 @@
 //! The channel initiator of a queue manager: runs the tasks that [`Initiator`] asks for, and knows their status.
 
+mod closing;
 mod commands;
 mod empty_member;
 
@@ -14,7 +15,7 @@ use ferrymq_channel::{
 use ferrymq_engine::{Failure, Request};
 use ferrymq_objects::QueueManager;
 use ferrymq_types::{ChannelName, QueueManagerName};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::task::TaskTracker;
 use tracing::error;
@@ -34,12 +35,17 @@ pub(crate) use commands::{ChannelCommandError, Partner};
 
 type Effects = Vec<(ChannelName, InitiatorEffect)>;
 
+const fn is_idle(state: ChannelState) -> bool {
+    matches!(state, ChannelState::Inactive | ChannelState::Stopped)
+}
+
 /// A sending channel's task, as the initiator sees it.
 #[derive(Debug)]
 struct Sender {
     inputs: mpsc::UnboundedSender<SenderInput>,
     calls: mpsc::Sender<Call>,
-    status: Arc<dyn Status>,
+    status: Arc<Shown<SenderMca>>,
+    is_closed: watch::Sender<bool>,
     task: JoinHandle<()>,
 }
 
@@ -297,6 +303,8 @@ impl ChannelInitiator {
 
     fn spawn_sender(&self, config: SenderConfig, stopped: bool) -> Result<Sender, Failure> {
         let seed = ids::seed()?;
+        let base = &config.channel.base;
+        let is_closed = watch::Sender::new(self.saved.has_closed(&base.name, base.id));
         let machine = if stopped {
             SenderMca::new_stopped(config, seed)
         } else {
@@ -315,12 +323,14 @@ impl ChannelInitiator {
             initiator: self.this.clone(),
             inputs: receiver,
             calls: called,
+            is_closed: is_closed.subscribe(),
         };
         let task = self.tasks.spawn(task.run());
         Ok(Sender {
             inputs,
             calls,
             status,
+            is_closed,
             task,
         })
     }
@@ -344,11 +354,10 @@ impl ChannelInitiator {
     /// Whether it runs, so that it cannot be deleted.
     pub(crate) fn is_active(&self, channel: &ChannelName) -> bool {
         let state = self.state();
-        let idle = |state| matches!(state, ChannelState::Inactive | ChannelState::Stopped);
-        let sender = state.senders.get(channel).map(|s| &s.status);
-        let requester = state.requesters.get(channel).map(|r| &r.status);
+        let sender = state.senders.get(channel).map(|s| s.status.state());
+        let requester = state.requesters.get(channel).map(|r| r.status.state());
         let mut calling = sender.into_iter().chain(requester);
-        calling.any(|status| !idle(status.state())) || state.decisions.converses(channel)
+        calling.any(|it| !is_idle(it)) || state.decisions.converses(channel)
     }
 
     /// Whether any channel runs.

@@ -1,17 +1,17 @@
-//! Carries the causes of stops and the counts of fast messages to the queue manager's next run (docs/adr/0020).
+//! Carries the causes of stops, the closed senders and the counts of fast messages to the queue manager's next run (docs/adr/0020).
 //!
 //! No running channel waits for a write. Counts are saved only at a clean stop, and removed at the next start.
 
 mod record;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use ferrymq_channel::{ChannelState, SenderMca};
 use ferrymq_engine::Failure;
-use ferrymq_types::{ChannelName, QueueManagerId};
+use ferrymq_types::{ChannelName, ObjectId, QueueManagerId};
 use tokio::sync::Notify;
 use tracing::info;
 
@@ -35,6 +35,8 @@ struct Senders {
     machines: BTreeMap<ChannelName, Arc<Shown<SenderMca>>>,
     /// The entries of the previous run that no machine has taken.
     inherited: Record,
+    /// As [`Record::closed`].
+    closed: BTreeMap<String, u64>,
 }
 
 #[derive(Debug)]
@@ -83,6 +85,7 @@ impl SavedState {
             stored: tokio::sync::Mutex::new(is_stored.then_some(running)),
             senders: Mutex::new(Senders {
                 machines: BTreeMap::new(),
+                closed: std::mem::take(&mut inherited.closed),
                 inherited,
             }),
             changed: Notify::new(),
@@ -123,6 +126,35 @@ impl SavedState {
     pub(super) fn fast_perhaps_lost(&self, channel: &ChannelName) -> u64 {
         let sender = self.senders().machines.get(channel).cloned();
         sender.map_or(0, |sender| sender.with(|it| it.fast_perhaps_lost()))
+    }
+
+    /// `id` is that of the closed sender, or `None` if it is open.
+    pub(super) fn set_closed(&self, channel: &ChannelName, id: Option<ObjectId>) {
+        match id {
+            Some(id) => self.senders().closed.insert(channel.to_string(), id.get()),
+            None => self.senders().closed.remove(channel.as_str()),
+        };
+        self.note_change();
+    }
+
+    pub(super) fn has_closed(&self, channel: &ChannelName, id: ObjectId) -> bool {
+        self.senders().closed.get(channel.as_str()) == Some(&id.get())
+    }
+
+    pub(super) fn closed_senders(&self) -> BTreeSet<ChannelName> {
+        let senders = self.senders();
+        let names = senders.closed.keys();
+        names.filter_map(|it| ChannelName::new(it).ok()).collect()
+    }
+
+    /// Stores that a sender is closed, and returns whether that succeeded. Concurrent calls share a write.
+    pub(super) async fn save_closed(&self, channel: &ChannelName) -> bool {
+        let mut stored = self.stored.lock().await;
+        let wanted = self.senders().closed.get(channel.as_str()).copied();
+        let found = stored
+            .as_ref()
+            .and_then(|it| it.closed.get(channel.as_str()).copied());
+        found == wanted || self.replace(&mut stored).await.is_ok()
     }
 
     /// Has the record written soon, if it differs.
@@ -175,7 +207,10 @@ impl SavedState {
     }
 
     async fn save(&self) -> Result<(), Failure> {
-        let mut stored = self.stored.lock().await;
+        self.replace(&mut *self.stored.lock().await).await
+    }
+
+    async fn replace(&self, stored: &mut Option<Record>) -> Result<(), Failure> {
         let record = self.current();
         if stored.as_ref() != Some(&record) {
             *stored = None;
@@ -186,9 +221,13 @@ impl SavedState {
     }
 
     fn current(&self) -> Record {
-        let objects = self.connection.queue_manager().objects();
         let (mut record, is_closed) = (Record::default(), self.is_closed());
         let mut senders = self.senders();
+        // Read under the lock, so that they include every sender that was closed.
+        let objects = self.connection.queue_manager().objects();
+        let id_of = |name: &str| Some(objects.sender(&ChannelName::new(name).ok()?)?.base.id.get());
+        senders.closed.retain(|name, id| id_of(name) == Some(*id));
+        record.closed.clone_from(&senders.closed);
         senders
             .machines
             .retain(|name, _| objects.sender(name).is_some());

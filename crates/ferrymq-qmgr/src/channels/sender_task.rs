@@ -17,7 +17,7 @@ use ferrymq_types::{ChannelName, Timestamp};
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
@@ -233,6 +233,8 @@ pub(crate) struct SenderTask {
     pub(crate) inputs: mpsc::UnboundedReceiver<SenderInput>,
     /// From requesters. Without them the task ends when its machine is at rest.
     pub(crate) calls: mpsc::Receiver<Call>,
+    /// While this is set, the machine gets no input. If it is dropped then, the task ends.
+    pub(crate) is_closed: watch::Receiver<bool>,
 }
 
 type Answering = BoxFuture<'static, (AskId, Answer)>;
@@ -295,17 +297,24 @@ impl SenderTask {
         };
         while let Some(input) = running.next().await {
             let mut effects = Vec::new();
-            let now = running.task.connection.queue_manager().clock().now();
-            let machine = &running.task.machine;
-            if matches!(input, SenderInput::TimerFired(_)) {
-                let at = machine.last_activity(now);
-                machine.with(|m| m.note_activity(at));
-            }
-            let (fast_use_changed, perhaps_lost) = machine.with(|m| {
-                let (carried, before) = (m.carries_fast(), m.fast_perhaps_lost());
-                m.handle(now, input, &mut effects);
-                (m.carries_fast() != carried, m.fast_perhaps_lost() - before)
-            });
+            let (now, (fast_use_changed, perhaps_lost)) = {
+                // Nobody can close the sender until the machine has handled the input.
+                let Ok(_open) = running.task.is_closed.wait_for(|it| !it).await else {
+                    break;
+                };
+                let now = running.task.connection.queue_manager().clock().now();
+                let machine = &running.task.machine;
+                if matches!(input, SenderInput::TimerFired(_)) {
+                    let at = machine.last_activity(now);
+                    machine.with(|m| m.note_activity(at));
+                }
+                let changes = machine.with(|m| {
+                    let (carried, before) = (m.carries_fast(), m.fast_perhaps_lost());
+                    m.handle(now, input, &mut effects);
+                    (m.carries_fast() != carried, m.fast_perhaps_lost() - before)
+                });
+                (now, changes)
+            };
             if fast_use_changed && let Some(initiator) = running.task.initiator.upgrade() {
                 initiator.fast_use_changed();
             }

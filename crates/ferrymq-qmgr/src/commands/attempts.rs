@@ -115,7 +115,7 @@ impl Executor<'_> {
             {
                 return Answer::failed(ReasonCode::Q_MGR_NOT_AVAILABLE, self.name().as_str());
             }
-            // The fence of a closed queue must refuse the command, whatever its author claims to have seen.
+            // The fence of a closed object must refuse the command, whatever its author claims to have seen.
             seen = seen.min(applied.index);
         }
         if let Some(refusal) = Box::pin(self.topic_in_use(action, &definitions)).await {

@@ -8,16 +8,18 @@ use std::sync::Mutex;
 use ferrymq_engine::Closing;
 use ferrymq_mqsc::Answer;
 use ferrymq_objects::{Action, AttributeValue, Definitions, ObjectClass, Queue, QueueManager};
-use ferrymq_proto::admin_v1::ChangeStep;
 use ferrymq_types::{ChannelName, QueueName, ReasonCode};
 
-use super::Executor;
+use super::attempts::Attempt;
 use super::members::{self, Others};
+use super::{Executor, made, outcome};
 use crate::concurrency::run_together;
-use crate::queue_managers::closed_queues::{self, Closed, Holder};
+use crate::queue_managers::Closable;
+use crate::queue_managers::closed_objects::{self, Closed, Holder};
+use crate::schema::admin::v1::ChangeStep;
 
-/// A queue that is closed here and on the other members that have it.
-pub(super) type ClosedQueue = (QueueName, Others);
+/// An object that is closed here and on the other members that have it.
+pub(super) type ClosedObject = (Closable, Others);
 
 /// What must be at rest for a change.
 pub(super) enum Resting {
@@ -84,7 +86,7 @@ impl Executor<'_> {
         &self,
         definitions: &Definitions,
         action: &Action,
-    ) -> Result<Option<ClosedQueue>, Box<Answer>> {
+    ) -> Result<Option<ClosedObject>, Box<Answer>> {
         match needed(&self.objects(), action) {
             None => Ok(None),
             Some(Resting::Channel(name)) => {
@@ -94,20 +96,47 @@ impl Executor<'_> {
             }
             Some(Resting::Queue(queue)) => {
                 let others = self.others(definitions, action, queue.as_str());
-                self.close_empty(&queue, &others).await?;
+                let queue = Closable::Queue(queue);
+                self.close_idle(&queue, &others).await?;
                 Ok(Some((queue, others)))
             }
         }
     }
 
-    /// Closes a queue on all members, or on none if it is open or has messages on one.
-    pub(super) async fn close_empty(
+    /// Closes an object on all members, or on none if it is in use or has messages on one.
+    pub(super) async fn close_idle(
         &self,
-        queue: &QueueName,
+        object: &Closable,
         others: &Others,
     ) -> Result<(), Box<Answer>> {
-        others.close(ChangeStep::CloseForChange, None).await?;
-        self.close(queue, Closing::Change, others).await.map(drop)
+        match object {
+            Closable::Queue(queue) => {
+                others.close(ChangeStep::CloseForChange, None).await?;
+                self.close(queue, Closing::Change, others).await.map(drop)
+            }
+            Closable::Sender(channel) => self.close_sender(channel, others).await,
+        }
+    }
+
+    async fn close_sender(
+        &self,
+        channel: &ChannelName,
+        others: &Others,
+    ) -> Result<(), Box<Answer>> {
+        let (all, holder) = (self.server.queue_managers(), others.holder());
+        let here = closed_objects::close_sender(all, self.local, holder, channel).await;
+        here.map_err(|reason| match reason {
+            ReasonCode::RESOURCE_PROBLEM => members::must_be_stopped(self.name(), channel.as_str()),
+            _ => Answer::failed(reason, channel.as_str()),
+        })?;
+        // A member of release 0.2.0 can only check it.
+        let unknown_step = Some(ReasonCode::UNEXPECTED_ERROR);
+        let closed = others.close(ChangeStep::CloseSender, unknown_step).await;
+        if closed.is_err() {
+            self.release_here(&Closable::Sender(channel.clone()), holder)
+                .await;
+        }
+        closed
     }
 
     /// No member has a batch of the channel in doubt.
@@ -131,13 +160,33 @@ impl Executor<'_> {
         if self.is_cluster_sender(channel) {
             return Ok(());
         }
-        // Twice with other members, because the channel can start while a slow one is awaited.
-        for _ in 0..if others.names().is_empty() { 1 } else { 2 } {
-            let here = members::check_unused(self.local, channel).await;
-            here.map_err(|reason| Answer::failed(reason, channel))?;
-            others.run(ChangeStep::CheckUnused, None).await?;
+        let here = members::check_unused(self.local, channel).await;
+        here.map_err(|reason| Answer::failed(reason, channel))?;
+        others.run(ChangeStep::CheckUnused, None).await
+    }
+
+    /// `DELETE CHANNEL`. A sender is closed first, so that the result of the check holds until the commit.
+    pub(super) async fn delete_channel(
+        &self,
+        name: &str,
+        action: Action,
+        attempt: &Attempt,
+    ) -> Answer {
+        let others = self.others(&attempt.definitions, &action, name);
+        let sender = Closable::sender(&self.objects(), name);
+        if let Some(sender) = &sender
+            && let Err(answer) = self.close_idle(sender, &others).await
+        {
+            return *answer;
         }
-        Ok(())
+        let proposed = async {
+            self.check_unused(name, &others).await?;
+            self.propose(action, &attempt.preconditions).await
+        }
+        .await;
+        let closed = Vec::from_iter(sender.map(|it| (it, others)));
+        Box::pin(self.reopen(closed, outcome(&proposed))).await;
+        proposed.map_or_else(|answer| *answer, |committed| made(&committed))
     }
 
     /// No member discards a message before all have said that the queue is not in use.
@@ -163,7 +212,8 @@ impl Executor<'_> {
             match others.run(ChangeStep::Purge, None).await {
                 Ok(()) if here == Closed::Empty => return Ok(()),
                 Err(answer) if answer.reason != ReasonCode::Q_NOT_EMPTY => {
-                    self.release_here(queue, others.holder()).await;
+                    self.release_here(&Closable::Queue(queue.clone()), others.holder())
+                        .await;
                     others.reopen(0).await;
                     return Err(answer);
                 }
@@ -186,9 +236,9 @@ impl Executor<'_> {
         others: &Others,
     ) -> Result<Closed, Box<Answer>> {
         let (holder, who) = (others.holder(), self.who.to_owned());
-        let closed = closed_queues::close(
+        let closed = closed_objects::close_queue(
             self.server.queue_managers(),
-            &self.local.handle,
+            self.local,
             holder,
             (queue, closing),
             who,
@@ -200,18 +250,18 @@ impl Executor<'_> {
         closed.map_err(|reason| Box::new(Answer::failed(reason, queue.as_str())))
     }
 
-    async fn release_here(&self, queue: &QueueName, holder: Holder) {
-        let closed = self.server.queue_managers().closed_queues();
-        let released = closed.release(&self.local.handle, holder, queue).await;
-        // After a failure the queue manager is ending, and reopens the queue at its next start.
+    async fn release_here(&self, object: &Closable, holder: Holder) {
+        let closed = self.server.queue_managers().closed_objects();
+        let released = closed.release(self.local, holder, object).await;
+        // After a failure the queue manager is ending, and reopens the object at its next start.
         released.unwrap_or_default();
     }
 
-    /// Reopens the queues of one holder that still exist. `outcome` is the index of the change, which this queue manager has, or why
+    /// Reopens the objects of one holder that still exist. `outcome` is the index of the change, which this queue manager has, or why
     /// there is none. If that is in doubt, they reopen in the background once it is decided.
     pub(super) async fn reopen(
         &self,
-        mut closed: Vec<ClosedQueue>,
+        mut closed: Vec<ClosedObject>,
         outcome: Result<u64, ReasonCode>,
     ) {
         let Some(holder) = closed.first().map(|(_, others)| others.holder()) else {
@@ -219,28 +269,25 @@ impl Executor<'_> {
         };
         if outcome != Err(ReasonCode::IN_DOUBT) {
             let (objects, index) = (self.objects(), outcome.unwrap_or_default());
-            closed.retain(|(queue, _)| matches!(objects.queues.get(queue), Some(Queue::Local(_))));
+            closed.retain(|(object, _)| object.id(&objects).is_some());
             let steps = closed
                 .iter()
-                .map(|(queue, _)| self.release_here(queue, holder));
+                .map(|(object, _)| self.release_here(object, holder));
             run_together(steps.collect()).await;
             return release_elsewhere(&closed, index).await;
         }
-        let (queue_managers, handle) = (
-            self.server.queue_managers().clone(),
-            self.local.handle.clone(),
-        );
+        let (queue_managers, local) = (self.server.queue_managers().clone(), self.local.clone());
         self.server.host().tasks().spawn(async move {
-            let remaining = closed_queues::fence_and_release(&queue_managers, &handle, holder);
+            let remaining = closed_objects::fence_and_release(&queue_managers, &local, holder);
             let remaining = BTreeSet::from_iter(Box::pin(remaining).await);
-            closed.retain(|(queue, _)| remaining.contains(queue));
+            closed.retain(|(object, _)| remaining.contains(object));
             release_elsewhere(&closed, queue_managers.host().applied()).await;
         });
     }
 }
 
-/// A member that does not answer would make each step wait, so its other queues are left to its timer.
-async fn release_elsewhere(closed: &[ClosedQueue], index: u64) {
+/// A member that does not answer would make each step wait, so its other objects are left to its timer.
+async fn release_elsewhere(closed: &[ClosedObject], index: u64) {
     let silent = Mutex::default();
     let steps = closed
         .iter()

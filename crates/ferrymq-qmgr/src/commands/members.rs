@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use ferrymq_engine::{Closing, Reply, Request};
 use ferrymq_mqsc::Answer;
-use ferrymq_objects::{Action, Definitions, OperatorMessage};
+use ferrymq_objects::{Action, DefinitionKey, Definitions, ObjectClass, OperatorMessage};
 use ferrymq_types::{ChannelName, QueueManagerName, QueueName, ReasonCode, mqrccf};
 use futures::StreamExt as _;
 use tokio::time::timeout;
@@ -16,9 +16,10 @@ use tonic::Extensions;
 use tonic::transport::Channel;
 
 use super::{CommandServer, Executor};
+use crate::channels::SYNC_QUEUE;
 use crate::host::Host;
-use crate::queue_managers::LocalQueueManager;
-use crate::queue_managers::closed_queues::{self, Closed, Holder};
+use crate::queue_managers::closed_objects::{self, Closed, Holder};
+use crate::queue_managers::{Closable, LocalQueueManager};
 use crate::schema::admin::v1::uniform_member_client::UniformMemberClient;
 use crate::schema::admin::v1::{AwaitDefinitionsRequest, ChangeStep, PrepareChangeRequest};
 
@@ -40,6 +41,7 @@ pub(crate) async fn run_step(
     let local = server.queue_managers().local(name);
     let local = local.ok_or(ReasonCode::Q_MGR_NOT_AVAILABLE)?;
     let queue = || QueueName::new(&request.object).map_err(|_| ReasonCode::UNKNOWN_OBJECT_NAME);
+    let channel = || ChannelName::new(&request.object).map_err(|_| mqrccf::CHANNEL_NOT_FOUND);
     let holder = match request.holder {
         // A node of release 0.2.0 sends none. Each of its queues needs its own timer.
         0 => BuildHasherDefault::<DefaultHasher>::new().hash_one(&request.object),
@@ -49,22 +51,38 @@ pub(crate) async fn run_step(
     if !server.queue_managers().wait_served(request.index).await {
         return Err(ReasonCode::Q_MGR_NOT_AVAILABLE);
     }
+    let closed = server.queue_managers().closed_objects();
     let closing = match request.step() {
         ChangeStep::Unspecified => return Err(ReasonCode::UNEXPECTED_ERROR),
         ChangeStep::CheckUnused => return check_unused(&local, &request.object).await,
         ChangeStep::CheckResolved => return check_resolved(&local, &request.object).await,
         ChangeStep::Reopen => {
-            let closed = server.queue_managers().closed_queues();
-            return closed.release(&local.handle, holder, &queue()?).await;
+            return closed
+                .release(&local, holder, &Closable::Queue(queue()?))
+                .await;
+        }
+        ChangeStep::ReopenSender => {
+            return closed
+                .release(&local, holder, &Closable::Sender(channel()?))
+                .await;
+        }
+        ChangeStep::CloseSender => {
+            return closed_objects::close_sender(
+                server.queue_managers(),
+                &local,
+                holder,
+                &channel()?,
+            )
+            .await;
         }
         ChangeStep::CloseForChange => Closing::Change,
         ChangeStep::CloseForDeletion => Closing::Deletion { purge: false },
         ChangeStep::Purge => Closing::Deletion { purge: true },
     };
     let (queue, who) = (queue()?, request.who.clone());
-    match closed_queues::close(
+    match closed_objects::close_queue(
         server.queue_managers(),
-        &local.handle,
+        &local,
         holder,
         (&queue, closing),
         who,
@@ -133,6 +151,17 @@ pub(super) fn refusal_by(name: &QueueManagerName, object: &str, reason: ReasonCo
     Answer::message(&message, reason)
 }
 
+/// The answer to the deletion of a sender that would not stay closed through a restart.
+pub(super) fn must_be_stopped(name: &QueueManagerName, channel: &str) -> Answer {
+    let message = OperatorMessage {
+        id: "FMQ8313E",
+        text: format!(
+            "Channel {channel} could start while it is deleted, because {SYNC_QUEUE} on {name} is missing or accepts no message, as on a full disk. Run STOP CHANNEL there, and repeat the command."
+        ),
+    };
+    Answer::message(&message, ReasonCode::RESOURCE_PROBLEM)
+}
+
 /// The other members that have the object of a command. There are none outside a uniform cluster.
 pub(super) struct Others {
     server: Arc<CommandServer>,
@@ -140,6 +169,7 @@ pub(super) struct Others {
     object: String,
     who: String,
     holder: Holder,
+    reopening: ChangeStep,
     /// Of the definitions that each needs for a step.
     index: u64,
 }
@@ -149,7 +179,7 @@ impl Others {
         self.holder
     }
 
-    /// All queues of a plan have one holder.
+    /// All objects of a plan have one holder.
     pub(super) fn with_holder(self, holder: Holder) -> Self {
         Self { holder, ..self }
     }
@@ -178,10 +208,13 @@ impl Others {
         let Some((name, reason)) = failures.next() else {
             return Ok(());
         };
+        if step == ChangeStep::CloseSender && reason == ReasonCode::RESOURCE_PROBLEM {
+            return Err(Box::new(must_be_stopped(name, &self.object)));
+        }
         Err(Box::new(refusal_by(name, &self.object, reason)))
     }
 
-    /// Closes the queue on all of them, or on none.
+    /// Closes the object on all of them, or on none.
     pub(super) async fn close(
         &self,
         step: ChangeStep,
@@ -210,7 +243,7 @@ impl Others {
         let steps = Vec::from_iter(
             asked
                 .iter()
-                .map(|it| self.run_on(it, index, ChangeStep::Reopen)),
+                .map(|it| self.run_on(it, index, self.reopening)),
         );
         let results: Vec<_> = futures::stream::iter(steps)
             .buffered(ASKED_AT_ONCE)
@@ -278,7 +311,15 @@ impl Executor<'_> {
             names,
             object: object.to_owned(),
             who: self.who.to_owned(),
-            holder: closed_queues::new_holder(),
+            holder: closed_objects::new_holder(),
+            reopening: if matches!(
+                action.key(),
+                Some(DefinitionKey::Object(ObjectClass::Channel, _))
+            ) {
+                ChangeStep::ReopenSender
+            } else {
+                ChangeStep::Reopen
+            },
             index: self.server.host().applied(),
         }
     }

@@ -1,51 +1,45 @@
-//! A queue that was closed for a command whose outcome is unknown must stay closed until that command can no longer be applied.
-//! An empty `ALTER` of the queue makes it fail (9014).
+//! An object that was closed for a command whose outcome is unknown must stay closed until that command can no longer be applied.
+//! An empty `ALTER` of the object makes it fail (9014).
 
 use ferrymq_metadata::{PlanWriter, Preconditions, ProposeError};
-use ferrymq_objects::{Action, Attributes, Command, ObjectKind, Queue, QueueManager};
-use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
+use ferrymq_objects::{Action, Attributes, Command, QueueManager};
+use ferrymq_types::{QueueManagerName, ReasonCode};
 
-use super::QueueManagers;
+use super::{Closable, QueueManagers};
 use crate::engine_thread::handle::QueueManagerHandle;
 use crate::ids;
 
 /// Their names fit into one plan.
 const FENCED_AT_ONCE: usize = 10_000;
 
-fn empty_alter(queue: &QueueName) -> Action {
-    Action::Alter {
-        kind: ObjectKind::LocalQueue,
-        name: queue.to_string(),
+fn empty_alter(object: &Closable, objects: &QueueManager) -> Option<Action> {
+    Some(Action::Alter {
+        kind: object.kind_and_id(objects)?.0,
+        name: object.name().to_owned(),
         attributes: Attributes::default(),
-    }
+    })
 }
 
-/// Returns the queues that still exist and may reopen; none if the queue manager ends first.
-pub(super) async fn fence_queues(
+/// Returns the objects that still exist and may reopen; none if the queue manager ends first.
+pub(super) async fn fence_objects(
     queue_managers: &QueueManagers,
     handle: &QueueManagerHandle,
-    mut queues: Vec<QueueName>,
-) -> Vec<QueueName> {
+    mut closed: Vec<Closable>,
+) -> Vec<Closable> {
     let host = queue_managers.host();
     let has_plans = host.metadata().definitions().command_version >= Command::VERSION_OF_PLANS;
-    for some in queues.chunks(if has_plans { FENCED_AT_ONCE } else { 1 }) {
+    for some in closed.chunks(if has_plans { FENCED_AT_ONCE } else { 1 }) {
         loop {
-            // A queue whose deletion has won refuses its fence, and needs none.
+            // An object whose deletion has won refuses its fence, and needs none.
             let current = Box::pin(host.metadata().current()).await.ok();
             let objects = current
                 .as_ref()
                 .and_then(|it| it.queue_managers.get(handle.name()));
-            let exists = |queue: &&QueueName| {
-                matches!(
-                    objects.and_then(|it| it.queues.get(*queue)),
-                    Some(Queue::Local(_))
-                )
-            };
-            let remaining = Vec::from_iter(some.iter().filter(exists));
+            let remaining = Vec::from_iter(some.iter().filter_map(|it| empty_alter(it, objects?)));
             let fenced = match remaining.as_slice() {
                 [] if current.is_none() => Err(ReasonCode::NO_QUORUM),
                 [] => Ok(()),
-                [one] => queue_managers.alter(handle.name(), empty_alter(one)).await,
+                [one] => queue_managers.alter(handle.name(), one.clone()).await,
                 all => Box::pin(fence_together(queue_managers, handle.name(), all)).await,
             };
             // If a deletion won, the engine must hear of it first.
@@ -60,24 +54,24 @@ pub(super) async fn fence_queues(
     // A queue manager that has only just started may not have heard of a deletion yet.
     let (served, definitions) = (handle.objects(), host.metadata().definitions());
     let newest = definitions.queue_managers.get(handle.name());
-    queues.retain(|queue| {
-        let id = |objects: &QueueManager| objects.queues.get(queue).map(|it| it.base().id);
-        id(&served).is_some() && id(&served) == newest.and_then(|it| id(it))
+    closed.retain(|object| {
+        let id = object.id(&served);
+        id.is_some() && id == newest.and_then(|it| object.id(it))
     });
-    queues
+    closed
 }
 
 async fn fence_together(
     queue_managers: &QueueManagers,
     name: &QueueManagerName,
-    queues: &[&QueueName],
+    fences: &[Action],
 ) -> Result<(), ReasonCode> {
     let host = queue_managers.host();
     let reason = |error: ProposeError| error.reason();
     let request = ids::random().map_err(|failure| failure.reason)?;
     let (mut writer, now) = (PlanWriter::new().map_err(reason)?, host.clock().now());
-    for queue in queues {
-        let command = Command::new(name.clone(), now, request, None, empty_alter(queue));
+    for fence in fences {
+        let command = Command::new(name.clone(), now, request, None, fence.clone());
         writer.push(&command).map_err(reason)?;
     }
     let Some(plan) = writer.finish(0).map_err(reason)? else {

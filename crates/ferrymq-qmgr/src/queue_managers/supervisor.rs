@@ -9,7 +9,7 @@ use ferrymq_types::{QueueManagerId, QueueManagerName, QueueName, ReasonCode};
 use tokio::sync::oneshot;
 use tracing::{error, info, warn};
 
-use super::{LocalQueueManager, QueueManagers, closed_queues};
+use super::{Closable, LocalQueueManager, QueueManagers, closed_objects};
 use crate::channels::{ChannelInitiator, Dialer};
 use crate::engine_thread::handle::QueueManagerHandle;
 use crate::error::RunError;
@@ -62,7 +62,6 @@ pub(crate) async fn start(
     if is_alone && !has_failed && !handle.is_replicated() {
         reopen_queues(&handle, std::mem::take(&mut closed)).await;
     }
-    let holder = closed_queues::adopt(queue_managers, &handle, &closed).await;
     let (triggers, triggered) = tokio::sync::mpsc::unbounded_channel();
     queue_managers
         .host()
@@ -94,6 +93,12 @@ pub(crate) async fn start(
         .host()
         .tasks()
         .spawn(presence::exchange(gossip, handle.clone()));
+    let started = LocalQueueManager {
+        handle: handle.clone(),
+        channels,
+        condition,
+    };
+    let holder = closed_objects::adopt(queue_managers, &started, closed).await;
     let mut local = queue_managers
         .local
         .write()
@@ -101,22 +106,15 @@ pub(crate) async fn start(
     // It catches up with what happened during its recovery, before a client can find it.
     handle.clock_stepped();
     if queue_managers.host().is_removed() {
-        channels.stop_receiving();
+        started.channels.stop_receiving();
         handle.drain();
     }
-    let (all, started) = (queue_managers.clone(), handle.clone());
+    let (all, fenced) = (queue_managers.clone(), started.clone());
     queue_managers.host().tasks().spawn(async move {
-        Box::pin(closed_queues::fence_and_release(&all, &started, holder)).await;
+        Box::pin(closed_objects::fence_and_release(&all, &fenced, holder)).await;
     });
     queue_managers.host().set_running(name, true);
-    local.insert(
-        name.clone(),
-        LocalQueueManager {
-            handle,
-            channels,
-            condition,
-        },
-    );
+    local.insert(name.clone(), started);
     queue_managers
         .failed
         .send_modify(|failed| drop(failed.remove(name)));
@@ -143,21 +141,30 @@ async fn reopen_queues(handle: &QueueManagerHandle, closed: Vec<QueueName>) {
             queue: queue.clone(),
         };
         let result = handle.connect().ask(reopen).await;
-        log_reopening(handle, &queue, result.map(drop).map_err(|it| it.reason));
+        log_reopening(
+            handle,
+            &Closable::Queue(queue),
+            result.map(drop).map_err(|it| it.reason),
+        );
     }
 }
 
 pub(super) fn log_reopening(
     handle: &QueueManagerHandle,
-    queue: &QueueName,
+    object: &Closable,
     result: Result<(), ReasonCode>,
 ) {
     let qmgr = handle.name();
-    match result {
-        Ok(()) => {
+    match (object, result) {
+        (Closable::Queue(queue), Ok(())) => {
             info!(id = "FMQ9045I", %qmgr, %queue, "a deletion that was interrupted left the queue in service");
         }
-        Err(reason) => warn!(id = "FMQ9046W", %qmgr, %queue, "the queue stays closed: {reason}"),
+        (Closable::Queue(queue), Err(reason)) => {
+            warn!(id = "FMQ9046W", %qmgr, %queue, "the queue stays closed: {reason}");
+        }
+        (Closable::Sender(channel), _) => {
+            info!(id = "FMQ9045I", %qmgr, %channel, "a deletion that was interrupted left the channel in service");
+        }
     }
 }
 

@@ -9,7 +9,7 @@ use super::rig::{Rig, get, put};
 use crate::application::Call;
 use crate::commands::plan::{Failure, PlanCall};
 use crate::commands::{self, members};
-use crate::queue_managers::{LocalQueueManager, closed_queues};
+use crate::queue_managers::{LocalQueueManager, closed_objects};
 use crate::schema::admin::v1::{ChangeStep, PrepareChangeRequest};
 
 fn first_member(rig: &Rig) -> LocalQueueManager {
@@ -91,9 +91,9 @@ async fn the_queues_of_a_plan_in_doubt_reopen_after_one_entry_that_refuses_it() 
         step(&rig, 7, ChangeStep::CloseForDeletion, queue).await;
     }
     let seen = server.host().applied();
-    Box::pin(closed_queues::fence_and_release(
+    Box::pin(closed_objects::fence_and_release(
         server.queue_managers(),
-        &local.handle,
+        local,
         7,
     ))
     .await;

@@ -3,6 +3,7 @@
 mod application;
 mod browse_pages;
 mod closed_queues;
+mod closed_senders;
 mod homes;
 mod ownership;
 mod pressure;

@@ -8,7 +8,7 @@ use ferrymq_channel::ChannelState;
 use ferrymq_engine::CHANNEL_TRIGGER_WAIT;
 use ferrymq_mqsc::{Hold, HoldCause};
 use ferrymq_objects::{Enabled, LocalQueue, SenderChannel, TriggerType};
-use ferrymq_types::{MessageId, Priority, QueueManagerName, QueueName, ReasonCode};
+use ferrymq_types::{ChannelName, MessageId, Priority, QueueManagerName, QueueName, ReasonCode};
 
 use super::stop::{Fault, StoppedBy};
 
@@ -166,6 +166,15 @@ impl Sender<'_> {
     fn mqsc(&self, command: &str) -> String {
         format!("ferrymq mqsc {} -e \"{command}\"", self.qmgr)
     }
+}
+
+pub(super) fn closed(channel: &ChannelName) -> Hold {
+    let text = format!(
+        "Channel {channel} cannot start until a DELETE CHANNEL has succeeded or failed. That needs a majority of the nodes"
+    );
+    let mut hold = Hold::new(HoldCause::NotStarted, text);
+    hold.channel = Some(channel.clone());
+    hold
 }
 
 pub(super) fn no_channel(queue: &QueueName) -> Hold {

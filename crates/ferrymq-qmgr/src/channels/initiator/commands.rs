@@ -1,7 +1,5 @@
 //! The operator's commands for a channel.
 
-use std::sync::Arc;
-
 use ferrymq_channel::{ChannelState, ReceiverInput, StopMode, StopStatus};
 use ferrymq_engine::{Failure, Request, Resolution};
 use ferrymq_objects::SenderChannel;
@@ -71,7 +69,7 @@ impl Partner {
             && self.queue_manager.as_ref().is_none_or(is_named)
     }
 
-    fn runs(&self, status: &Arc<dyn Status>) -> bool {
+    fn runs(&self, status: &dyn Status) -> bool {
         let running = status.get().mca;
         self.is_anybody()
             || (running.state != ChannelState::Inactive
@@ -121,7 +119,7 @@ impl ChannelInitiator {
         }
         let request = self.decide(|it, effects| it.stop(name, mode, status, effects));
         for receiver in self.state().receivers.values() {
-            if receiver.channel == *name && partner.runs(&receiver.status) {
+            if receiver.channel == *name && partner.runs(&*receiver.status) {
                 drop(
                     receiver
                         .inputs
@@ -138,11 +136,14 @@ impl ChannelInitiator {
     /// Whether `partner` selects a message channel of this name.
     fn runs_with(&self, name: &ChannelName, partner: &Partner) -> bool {
         let state = self.state();
-        let sender = state.senders.get(name).map(|it| &it.status);
-        let requester = state.requesters.get(name).map(|it| &it.status);
+        let sender = state
+            .senders
+            .get(name)
+            .map(|it| -> &dyn Status { &*it.status });
+        let requester = state.requesters.get(name).map(|it| &*it.status);
         let receivers = state.receivers.values().filter(|it| it.channel == *name);
         let mut all = receivers
-            .map(|it| &it.status)
+            .map(|it| &*it.status)
             .chain(sender)
             .chain(requester);
         partner.is_anybody() || all.any(|status| partner.runs(status))

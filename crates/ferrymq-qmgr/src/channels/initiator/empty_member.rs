@@ -10,6 +10,7 @@ use ferrymq_types::{ChannelName, SenderRow};
 use tracing::{debug, warn};
 
 use super::{ChannelCommandError, ChannelInitiator};
+use crate::channels::Status as _;
 use crate::engine_thread::handle::{Connection, unexpected};
 
 /// The senders to other members that have neither a row among `rows` nor a message to send.

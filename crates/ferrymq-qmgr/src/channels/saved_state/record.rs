@@ -28,6 +28,9 @@ pub(super) struct Record {
     pub(super) senders: BTreeMap<String, Sent>,
     /// Then by the id of the sending queue manager.
     pub(super) receivers: BTreeMap<String, BTreeMap<String, Count>>,
+    /// The object ids of the senders that are closed for their deletion.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) closed: BTreeMap<String, u64>,
 }
 
 /// The fast messages of a sender.
@@ -82,6 +85,7 @@ impl Record {
                 .map(|name| (name.clone(), Sent::Counting))
                 .collect(),
             receivers: BTreeMap::new(),
+            closed: self.closed.clone(),
         }
     }
 
@@ -114,13 +118,16 @@ impl Record {
         newest.unwrap_or_default()
     }
 
-    /// Replaces the stored record. The outdated one is removed even if this one cannot be put.
+    /// Replaces the stored record. The outdated one is removed even if this one cannot be put, unless a sender must stay closed.
     pub(super) async fn store(&self, connection: &Connection) -> Result<(), Failure> {
         if !has_queue(connection) {
             return Err(ReasonCode::UNKNOWN_OBJECT_NAME.into());
         }
         let outdated = Self::stored(connection).await.len();
         let put = self.put(connection).await;
+        if put.is_err() && !self.closed.is_empty() {
+            return put;
+        }
         for _ in 0..outdated {
             let mut oldest = Get::of(Source::Queue(queue()));
             oldest.matching.correlation_id = Some(MARK);

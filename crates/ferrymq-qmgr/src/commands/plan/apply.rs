@@ -1,4 +1,4 @@
-//! Runs a plan: checks it, prepares its subscriptions, closes its queues, and proposes it as one entry of the log.
+//! Runs a plan: checks it, prepares its subscriptions, closes its queues and senders, and proposes it as one entry of the log.
 
 use ferrymq_metadata::{Dependency, Plan, ProposeError};
 use ferrymq_mqsc::{Answer, without_secrets};
@@ -51,7 +51,7 @@ async fn check_and_commit(
     let Some(entry) = checked.entry.clone()? else {
         return Ok(follow_up(&executor, &checked.needs).await);
     };
-    let closed = Box::pin(std::mem::take(&mut checked.needs.queues).close(&executor)).await?;
+    let closed = Box::pin(std::mem::take(&mut checked.needs.idle).close(&executor)).await?;
     let mut managed = None;
     let committed = async {
         if checked.needs.late.may_end_subscriptions() {

@@ -13,17 +13,17 @@ use ferrymq_objects::{
 };
 use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
 
-use super::closing::IdleQueues;
+use super::closing::IdleObjects;
 use super::late::{LateCheck, LateChecks};
 use super::{Failure, PlanCall, Refusals};
 use crate::commands::defined_subscriptions::{Prepared, Wanted};
 use crate::commands::in_use::{self, Resting};
+use crate::commands::topics::SUBSCRIPTION;
 use crate::commands::{
     Executor, attempts, dead_letters, managed_queues, not_proposed, rights, topics,
 };
-use crate::queue_managers::closed_queues::new_holder;
-
-const SUBSCRIPTION: ObjectKind = ObjectKind::Kept(KeptKind::Subscription);
+use crate::ids;
+use crate::queue_managers::Closable;
 
 /// The leader reads all subscriptions for each. A plan with more depends on all topic objects instead.
 const NAMED_DEPENDENCIES_MAX: usize = 16;
@@ -57,7 +57,7 @@ impl Checked {
 pub(super) struct Needs {
     /// For each command of the entry, its position in the plan.
     pub(super) positions: Vec<usize>,
-    pub(super) queues: IdleQueues,
+    pub(super) idle: IdleObjects,
     pub(super) late: LateChecks,
     /// Each with the position of the first command that has it.
     pub(super) dependencies: BTreeMap<Dependency, usize>,
@@ -131,12 +131,14 @@ pub(super) async fn run(
         let text = "the queue manager is still applying earlier changes; repeat the command";
         return Err(Failure::whole(ReasonCode::Q_MGR_NOT_AVAILABLE, text));
     }
+    let number = ids::random()
+        .map_err(|it| Failure::whole(it.reason, "the system has no random numbers"))?;
     let mut check = Check {
         definitions: Definitions::clone(&before),
         before: own(&executor, &before).map_err(|answer| Failure::at(0, *answer))?,
         executor,
         seen,
-        dry_run: is_dry_run.then(new_holder),
+        dry_run: is_dry_run.then_some(u64::from_be_bytes(number)),
         entry: PlanWriter::new()?,
         needs: Needs::default(),
         subscriptions: Default::default(),
@@ -148,7 +150,7 @@ pub(super) async fn run(
         // Most commands wait for nothing, and a node may have only one network thread.
         tokio::task::yield_now().await;
     }
-    refusals.extend(Box::pin(check.needs.queues.refusals(&check.executor)).await);
+    refusals.extend(Box::pin(check.needs.idle.refusals(&check.executor)).await);
     let prepared = Box::pin(check.subscriptions(is_dry_run || !refusals.is_empty())).await;
     let prepared = prepared.map_err(|refusal| refusals.push(refusal));
     let checked = Checked {
@@ -343,6 +345,9 @@ impl Check<'_> {
             (None, Action::Delete { kind, name } | Action::DeleteAlone { kind, name }) => {
                 match (kind, QueueName::new(name)) {
                     (DeleteKind::Channel, _) => {
+                        if let Some(sender) = Closable::sender(objects, name) {
+                            self.needs.idle.add(position, sender, others(name));
+                        }
                         return later(LateCheck::ChannelUnused(name.clone(), others(name)));
                     }
                     (DeleteKind::Kind(SUBSCRIPTION), _) => {
@@ -361,7 +366,9 @@ impl Check<'_> {
             executor.check_idle(&queue, &others).await?;
             return Err(Answer::failed(ReasonCode::OBJECT_IN_USE, queue.as_str()).into());
         }
-        self.needs.queues.add(position, queue, others);
+        self.needs
+            .idle
+            .add(position, Closable::Queue(queue), others);
         Ok(())
     }
 }

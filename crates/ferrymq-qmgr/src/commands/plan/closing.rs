@@ -1,4 +1,4 @@
-//! The queues that a plan deletes or gives another `USAGE`. They are closed on all members while the plan is decided.
+//! The queues and senders that a plan deletes, and the queues that get another `USAGE`. They are closed on all members while the plan is decided.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,11 +10,12 @@ use ferrymq_types::{QueueName, ReasonCode};
 
 use super::{Failure, Refusals};
 use crate::commands::Executor;
-use crate::commands::in_use::ClosedQueue;
+use crate::commands::in_use::ClosedObject;
 use crate::commands::members::{self, Others};
 use crate::concurrency::run_together;
 use crate::engine_thread::handle::{QueueManagerHandle, unexpected};
-use crate::queue_managers::closed_queues::Holder;
+use crate::queue_managers::Closable;
+use crate::queue_managers::closed_objects::Holder;
 use crate::replication::MemberCall;
 
 /// Fails with 2055 if the queue has messages, or else with 2042 if it is open.
@@ -75,31 +76,34 @@ impl Executor<'_> {
     }
 }
 
-/// Queues that must be empty and unused, each with the position of a command that needs it so.
+/// Objects that must be empty and unused, each with the position of a command that needs it so.
 #[derive(Default)]
-pub(super) struct IdleQueues {
-    queues: BTreeMap<QueueName, (usize, Others)>,
+pub(super) struct IdleObjects {
+    objects: BTreeMap<Closable, (usize, Others)>,
     holder: Option<Holder>,
 }
 
-impl IdleQueues {
-    pub(super) fn add(&mut self, position: usize, queue: QueueName, others: Others) {
-        // A plan may join a uniform cluster between two commands for a queue, or leave it.
+impl IdleObjects {
+    pub(super) fn add(&mut self, position: usize, object: Closable, others: Others) {
+        // A plan may join a uniform cluster between two commands for an object, or leave it.
         let covers = |(_, known): &(usize, Others)| known.names().len() >= others.names().len();
-        if !self.queues.get(&queue).is_some_and(covers) {
+        if !self.objects.get(&object).is_some_and(covers) {
             let holder = *self.holder.get_or_insert(others.holder());
-            self.queues
-                .insert(queue, (position, others.with_holder(holder)));
+            self.objects
+                .insert(object, (position, others.with_holder(holder)));
         }
     }
 
-    /// Finds those that could not be closed now.
+    /// Finds the queues that could not be closed now. Senders have a late check.
     pub(super) async fn refusals(&self, executor: &Executor<'_>) -> Refusals {
         let is_member_down = &AtomicBool::new(false);
         let checks = self
-            .queues
+            .objects
             .iter()
-            .map(|(queue, (position, others))| async move {
+            .map(|(object, (position, others))| async move {
+                let Closable::Queue(queue) = object else {
+                    return None;
+                };
                 if is_member_down.load(Ordering::Relaxed) {
                     return None;
                 }
@@ -114,25 +118,25 @@ impl IdleQueues {
     }
 
     /// Closes all of them, or none.
-    pub(super) async fn close(self, executor: &Executor<'_>) -> Result<Vec<ClosedQueue>, Failure> {
+    pub(super) async fn close(self, executor: &Executor<'_>) -> Result<Vec<ClosedObject>, Failure> {
         let has_failed = &AtomicBool::new(false);
         let steps = self
-            .queues
+            .objects
             .into_iter()
-            .map(|(queue, (position, others))| async move {
+            .map(|(object, (position, others))| async move {
                 // A member that is down would make each of the rest wait.
                 if has_failed.load(Ordering::Relaxed) {
                     return None;
                 }
-                let closed = Box::pin(executor.close_empty(&queue, &others)).await;
+                let closed = Box::pin(executor.close_idle(&object, &others)).await;
                 has_failed.fetch_or(closed.is_err(), Ordering::Relaxed);
                 let closed = closed.map_err(|answer| (position, *answer));
-                Some(closed.map(|()| (queue, others)))
+                Some(closed.map(|()| (object, others)))
             });
         let (mut closed, mut refusals) = (Vec::new(), Vec::new());
         for result in run_together(steps.collect()).await.into_iter().flatten() {
             match result {
-                Ok(queue) => closed.push(queue),
+                Ok(object) => closed.push(object),
                 Err(refusal) => refusals.push(refusal),
             }
         }

@@ -1,0 +1,62 @@
+//! Keeps a sender from starting while its deletion is decided. Its triggers, commands and callers wait until it reopens.
+
+use std::collections::BTreeSet;
+
+use ferrymq_types::{ChannelName, ObjectId, ReasonCode, mqrccf};
+
+use super::{ChannelInitiator, is_idle};
+use crate::channels::Status as _;
+
+impl ChannelInitiator {
+    fn id_of(&self, channel: &ChannelName) -> Option<ObjectId> {
+        Some(self.handle.objects().channels.get(channel)?.base().id)
+    }
+
+    /// Fails unless the sender is inactive or stopped.
+    pub(crate) fn close_sender(&self, channel: &ChannelName) -> Result<(), ReasonCode> {
+        let state = self.state();
+        if let Some(sender) = state.senders.get(channel) {
+            // The task handles each input under this lock. The machine leaves its rest before the shown state, and reaches it before.
+            let is_closed = sender.is_closed.send_if_modified(|is_closed| {
+                *is_closed =
+                    is_idle(sender.status.state()) && is_idle(sender.status.with(|it| it.state()));
+                *is_closed
+            });
+            if !is_closed {
+                return Err(mqrccf::CHANNEL_IN_USE);
+            }
+        }
+        self.saved.set_closed(channel, self.id_of(channel));
+        drop(state);
+        Ok(())
+    }
+
+    /// Waits until the next run would find the sender closed, or else stopped. Fails with 2102 if it would not.
+    pub(crate) async fn save_closed(&self, channel: &ChannelName) -> Result<(), ReasonCode> {
+        if self.saved.save_closed(channel).await || self.is_stopped(channel) {
+            Ok(())
+        } else if self.handle.confirm().await {
+            Err(ReasonCode::RESOURCE_PROBLEM)
+        } else {
+            Err(ReasonCode::Q_MGR_NOT_AVAILABLE)
+        }
+    }
+
+    /// A deleted sender stays closed until its task is removed.
+    pub(crate) fn reopen_sender(&self, channel: &ChannelName) {
+        let state = self.state();
+        if self
+            .id_of(channel)
+            .is_some_and(|id| self.saved.has_closed(channel, id))
+        {
+            self.saved.set_closed(channel, None);
+            if let Some(sender) = state.senders.get(channel) {
+                sender.is_closed.send_replace(false);
+            }
+        }
+    }
+
+    pub(crate) fn closed_senders(&self) -> BTreeSet<ChannelName> {
+        self.saved.closed_senders()
+    }
+}
