@@ -1,26 +1,27 @@
 //! Finds an order in which a plan can run command by command, although applications go on and the run can stop anywhere.
 //!
-//! Each call must then be treated as before the plan, or as after it. That holds for one change, and for changes to objects that no old
-//! definition leads to, if each comes after everything that it leads to. Whatever is not listed here must be its plan's only change.
+//! Each call should then be treated as before the plan, or as after it. That holds for one change, and for new objects that no old
+//! definition names, if each comes after those that it names. Old objects can be linked in ways that these definitions do not show, such
+//! as by another member's subscription, so only one of them may change.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_objects::{AttributeValue, AuthorityObject, KeptKind, ObjectKind, QueueManager};
+use ferrymq_objects::{
+    AttributeValue, AuthorityObject, Entity, KeptKind, ObjectKind, QueueManager,
+};
 use ferrymq_types::QueueName;
 
 use crate::export::{Definition, Subject, definitions};
 use crate::plan::Change;
 
-/// Attributes that decide neither where a message goes nor who gets it, besides the switches of events, which end in `EV`.
+/// Attributes that decide neither where a message goes nor who gets it. The switches of events, which end in `EV`, and a higher `MAXDEPTH`
+/// count as such.
 pub(crate) const TUNING: &[&str] = &[
     "ACCTINT", "ACCTMQI", "ACCTQ", "BATCHHB", "BATCHINT", "BATCHLIM", "BATCHSZ", "BATCHWND",
     "COMPHDR", "COMPMSG", "DESCR", "DISCINT", "HBINT", "KAINT", "LONGTMR", "MONCHL", "MONQ",
     "QDEPTHHI", "QDEPTHLO", "SHORTTMR", "STATCHL", "STATINT", "STATMQI", "STATQ",
 ];
-
-/// These count as tuning if they rise.
-pub(crate) const LIMITS: &[&str] = &["MAXDEPTH", "MAXHANDS", "MAXINST", "MAXINSTC", "MAXUMSGS"];
 
 /// A longer chain of changed objects that name each other is taken for a cycle.
 const CHAIN_MAX: usize = 16;
@@ -29,15 +30,15 @@ const CHAIN_MAX: usize = 16;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Stage {
     Tuning,
-    /// A record or policy for one new object, without effect until that exists.
-    Preparation,
-    /// An object that no old definition names.
-    Unnamed,
-    NewChannel,
+    /// Restricts an object that is to be defined or deleted, or gives a new queue its policy.
+    Before,
+    /// No old definition names it.
+    NewQueue,
     /// It may depend on any other change.
     Alone,
-    /// A record for one deleted object.
-    Cleanup,
+    /// Grants authority on a new object, or removes what restricted a deleted one.
+    After,
+    NewChannel,
 }
 
 /// The indexes of the changes, in the order in which they must run. No change may run unless all before it have succeeded.
@@ -55,8 +56,8 @@ pub fn stepwise_order(
         let depth =
             object(change.definition()).and_then(|(_, name)| depths.get(&QueueName::mq_form(name)));
         match (context.stage(change), depth) {
-            (Stage::Unnamed, None) => (Stage::Alone, 0, index, change),
-            (Stage::Unnamed, Some(depth)) => (Stage::Unnamed, *depth, index, change),
+            (Stage::NewQueue, None) => (Stage::Alone, 0, index, change),
+            (Stage::NewQueue, Some(depth)) => (Stage::NewQueue, *depth, index, change),
             (stage, _) => (stage, 0, index, change),
         }
     }));
@@ -77,6 +78,8 @@ struct Context<'a> {
     named_before: Names<'a>,
     named_in_plan: Names<'a>,
     old_queues: Names<'a>,
+    /// Those who have an authority record with a wildcard.
+    with_patterns: BTreeSet<(AuthorityObject, &'a Entity)>,
     /// Neither has an object that the plan replaces.
     added: BTreeSet<(AuthorityObject, &'a str)>,
     removed: BTreeSet<(AuthorityObject, &'a str)>,
@@ -96,7 +99,16 @@ impl<'a> Context<'a> {
             .iter()
             .filter_map(object)
             .filter(|(kind, _)| kind.is_queue());
+        let mut with_patterns = BTreeSet::new();
+        for definition in old {
+            if let Subject::Authority { profile, entity } = &definition.subject
+                && profile.as_str().contains(['*', '?'])
+            {
+                with_patterns.insert((profile.object(), entity));
+            }
+        }
         Self {
+            with_patterns,
             named_before: old.iter().flat_map(named).collect(),
             named_in_plan: changes
                 .iter()
@@ -104,13 +116,21 @@ impl<'a> Context<'a> {
                 .flat_map(named)
                 .collect(),
             old_queues: queues.map(|(_, name)| QueueName::mq_form(name)).collect(),
-            added: &added - &removed,
-            removed: &removed - &added,
+            added: added.difference(&removed).copied().collect(),
+            removed: removed.difference(&added).copied().collect(),
         }
     }
 
     fn stage(&self, change: &Change) -> Stage {
-        let profile = match &change.definition().subject {
+        let definition = change.definition();
+        let profile = match &definition.subject {
+            // It may override another record, and so both grant and restrict.
+            Subject::Authority { profile, entity }
+                if !definition.authorities.is_empty()
+                    && self.with_patterns.contains(&(profile.object(), entity)) =>
+            {
+                return Stage::Alone;
+            }
             Subject::Authority { profile, .. } => (profile.object(), profile.as_str()),
             Subject::ChannelRule { profile, .. } => (AuthorityObject::Channel, profile.as_str()),
             // New objects inherit from some of these, and messages reach others without being sent there.
@@ -120,53 +140,52 @@ impl<'a> Context<'a> {
                 kind: ObjectKind::Redelivery,
                 name,
             } => (AuthorityObject::Queue, name.as_str()),
-            Subject::Object { kind, name } => return self.stage_of_object(change, *kind, name),
-            Subject::QueueManager => return Stage::Alone,
+            Subject::Object { kind, name }
+                if exact_profile(definition).is_some_and(|it| self.added.contains(&it)) =>
+            {
+                return self.stage_of_new(definition, *kind, name);
+            }
+            Subject::Object { .. } | Subject::QueueManager => return Stage::Alone,
         };
-        if self.added.contains(&profile) {
-            Stage::Preparation
-        } else if self.removed.contains(&profile) {
-            Stage::Cleanup
+        // Without its object, a grant would apply to a cluster queue or a dynamic queue of that name.
+        let is_grant = !definition.authorities.is_empty();
+        let is_early = match change {
+            Change::Add(_) if self.added.contains(&profile) => !is_grant,
+            Change::Remove(_) if self.removed.contains(&profile) => is_grant,
+            Change::Add(_) | Change::Remove(_) | Change::Alter { .. } => return Stage::Alone,
+        };
+        if is_early {
+            Stage::Before
         } else {
-            Stage::Alone
+            Stage::After
         }
     }
 
-    fn stage_of_object(&self, change: &Change, kind: ObjectKind, name: &str) -> Stage {
-        let is_in = |all: &BTreeSet<_>| {
-            exact_profile(change.definition()).is_some_and(|it| all.contains(&it))
+    fn stage_of_new(&self, new: &Definition, kind: ObjectKind, name: &str) -> Stage {
+        let text = |keyword| {
+            new.attributes
+                .get(keyword)
+                .and_then(AttributeValue::as_str)
+                .unwrap_or_default()
         };
         let name = QueueName::mq_form(name);
-        let is_independent = match (change, kind) {
-            (
-                _,
-                ObjectKind::Kept(
-                    KeptKind::Listener | KeptKind::Service | KeptKind::ClientConnection,
-                ),
-            ) => return Stage::Tuning,
-            (
-                Change::Add(_),
-                ObjectKind::ClusterSenderChannel | ObjectKind::ClusterReceiverChannel,
-            ) => false,
-            (Change::Add(_), _) if kind.is_channel() && is_in(&self.added) => {
-                return Stage::NewChannel;
-            }
-            (_, ObjectKind::Process | ObjectKind::Kept(KeptKind::NameList)) => true,
-            (Change::Add(_), _) => kind.is_queue() && is_in(&self.added),
-            (Change::Alter { from, to }, ObjectKind::LocalQueue) => is_plain(from) && is_plain(to),
-            (Change::Remove(old), ObjectKind::LocalQueue) => {
-                is_plain(old) && is_in(&self.removed) && !self.named_in_plan.contains(&name)
-            }
-            _ => false,
-        };
-        if is_independent && !self.named_before.contains(&name) {
-            Stage::Unnamed
+        // A queue manager alias leads to any queue, and a policy can derive the name of a queue for failed messages.
+        let has_hidden_links = matches!(
+            kind,
+            ObjectKind::ClusterSenderChannel | ObjectKind::ClusterReceiverChannel
+        ) || (kind == ObjectKind::RemoteQueue
+            && text("RNAME").trim().is_empty())
+            || (matches!(text("USAGE"), "DLQ" | "EXPIRY") && !self.named_in_plan.contains(&name));
+        if kind.is_channel() && !has_hidden_links {
+            Stage::NewChannel
+        } else if kind.is_queue() && !has_hidden_links && !self.named_before.contains(&name) {
+            Stage::NewQueue
         } else {
             Stage::Alone
         }
     }
 
-    /// Whether a change may be in the plan of `alone`. A new route may bring its new queues, if these lead nowhere else.
+    /// Whether a change may be in the plan of `alone`. A new route may bring the new local queues that it names, if these lead nowhere else.
     fn may_accompany(&self, alone: &Change, stage: Stage, change: &Change) -> bool {
         let subject = object(alone.definition());
         let is_route = subject.map_or_else(
@@ -180,17 +199,15 @@ impl<'a> Context<'a> {
             self.old_queues.contains(&it)
                 || subject.is_some_and(|(_, name)| QueueName::mq_form(name) == it)
         });
-        let is_new_queue = matches!(
-            (change, object(change.definition())),
-            (Change::Add(_), Some((ObjectKind::LocalQueue, _)))
-        );
+        let is_target = object(change.definition()).is_some_and(|(kind, name)| {
+            kind == ObjectKind::LocalQueue
+                && named(alone.definition()).any(|it| it == QueueName::mq_form(name))
+        });
         match stage {
-            // That decides which members get the other change.
-            Stage::Tuning => changed_keywords(alone).all(|it| it != "UNICLUS"),
-            Stage::Cleanup => true,
-            Stage::Preparation => !leads_elsewhere,
-            Stage::Unnamed => is_route && is_new_queue && !leads_elsewhere,
-            Stage::NewChannel | Stage::Alone => false,
+            Stage::Before => !leads_elsewhere,
+            Stage::NewQueue => is_route && is_target && !leads_elsewhere,
+            Stage::After => matches!(change, Change::Remove(_)),
+            Stage::Tuning | Stage::Alone | Stage::NewChannel => false,
         }
     }
 }
@@ -248,7 +265,7 @@ fn changed_keywords(change: &Change) -> impl Iterator<Item = &str> {
             let rises = matches!((old, new), (Some(AttributeValue::Number(old)), Some(AttributeValue::Number(new))) if new > old);
             let is_tuning = TUNING.contains(&keyword)
                 || keyword.ends_with("EV")
-                || (rises && LIMITS.contains(&keyword));
+                || (rises && keyword == "MAXDEPTH");
             if old != new && !is_tuning {
                 changed.insert(keyword);
             }
@@ -259,15 +276,6 @@ fn changed_keywords(change: &Change) -> impl Iterator<Item = &str> {
 
 fn is_tuning(change: &Change) -> bool {
     matches!(change, Change::Alter { .. }) && changed_keywords(change).next().is_none()
-}
-
-/// Messages reach a transmission, dead-letter or expiry queue although no definition names it.
-fn is_plain(queue: &Definition) -> bool {
-    queue
-        .attributes
-        .get("USAGE")
-        .and_then(AttributeValue::as_str)
-        == Some("NORMAL")
 }
 
 fn object(definition: &Definition) -> Option<(ObjectKind, &str)> {

@@ -8,7 +8,7 @@ use ferrymq_types::QueueName;
 
 use super::planning::{make, queue_manager};
 use crate::export::{Definition, Subject, definitions};
-use crate::partial_plans::{LIMITS, TUNING};
+use crate::partial_plans::TUNING;
 use crate::{Rehearsal, plan, propose, read_script, stepwise_order};
 
 const BASE: &str = "ALTER QMGR AUTHREC(ENABLED)\nDEFINE QLOCAL(OPEN)\nDEFINE QLOCAL(PAY.SECRET)\n";
@@ -115,13 +115,18 @@ fn assert_unsafe_plans_are_refused(
         }
         let mut scripts = [BASE.to_owned(), BASE.to_owned()];
         for (start, endings) in choices {
-            // Half of the definitions are missing at first, so that many plans only add.
-            let first = draw(endings.len() * 2);
-            let second = if draw(choices.len()) < 4 {
-                draw(endings.len() + 1)
-            } else {
-                first
-            };
+            let [mut first, mut second] = [(); 2].map(|()| draw(endings.len() * 2));
+            // Every other plan only adds definitions without wildcards, because few others are accepted.
+            if round % 2 == 0 && !start.contains("*')") {
+                first = endings.len();
+                second = if start.starts_with("SET") {
+                    draw(endings.len() * 5)
+                } else {
+                    second
+                };
+            } else if round % 2 == 0 || draw(2) == 0 {
+                second = first;
+            }
             for (script, choice) in scripts.iter_mut().zip([first, second]) {
                 script.extend(endings.get(choice).map(|end| format!("{start} {end}\n")));
             }
@@ -185,10 +190,10 @@ fn regression_no_part_of_an_accepted_plan_discards_a_publication() {
         "QALIAS(WAY) TARGET(T) TARGTYPE(TOPIC)",
     ];
     let choices: [(String, &[&str]); 5] = [
-        ("DEFINE QLOCAL(OPEN) REPLACE".into(), &["DESCR('x')"]),
+        ("DEFINE QLOCAL(NEW)".into(), &[""]),
         ("DEFINE TOPIC(T)".into(), &topics[..2]),
         ("DEFINE".into(), &ways),
-        ("DEFINE SUB(S) DEST(OPEN)".into(), &topics),
+        ("DEFINE SUB(S) DEST(NEW)".into(), &topics),
         ("DEFINE SUB(U) DESTCLAS(MANAGED)".into(), &topics),
     ];
     assert_unsafe_plans_are_refused(&choices, |states| {
@@ -258,12 +263,8 @@ fn regression_every_route_is_wholly_old_or_wholly_new_during_an_accepted_plan() 
 #[test]
 fn every_listed_attribute_exists() {
     let of_queue_manager = &definitions(queue_manager("").queue_manager())[0];
-    let kinds = [
-        ObjectKind::LocalQueue,
-        ObjectKind::SenderChannel,
-        ObjectKind::ServerConnectionChannel,
-    ];
-    for keyword in TUNING.iter().chain(LIMITS) {
+    let kinds = [ObjectKind::LocalQueue, ObjectKind::SenderChannel];
+    for keyword in TUNING {
         let is_known = kinds.iter().any(|it| it.attribute(keyword).is_ok());
         assert!(
             is_known || of_queue_manager.attributes.get(keyword).is_some(),
@@ -276,10 +277,11 @@ fn every_listed_attribute_exists() {
 fn everyday_files_are_accepted_and_those_with_harmful_parts_are_refused() {
     let before = queue_manager(&format!(
         "{BASE}DEFINE QALIAS(WAY) TARGET(PAY.SECRET)\nDEFINE QALIAS(DANGLING) TARGET(LATER)
-DEFINE SUB(S) TOPICSTR('s') DEST(OPEN)\nDEFINE QLOCAL(Q1)\nDEFINE QLOCAL(Q2)
+DEFINE SUB(S) TOPICSTR('s') DEST(OPEN)\nDEFINE QLOCAL(Q1)\nDEFINE QLOCAL(Q2) PUT(DISABLED) MAXDEPTH(1)
 DEFINE QLOCAL(X) USAGE(XMITQ)\nALTER QMGR DEFXMITQ(X)\nDEFINE QREMOTE(R) RNAME(IN) RQMNAME(FAR)
 DEFINE TOPIC(OLD) TOPICSTR('o')\nDEFINE SUB(O) TOPICOBJ(OLD) DESTCLAS(MANAGED)
 SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET)
+SET AUTHREC PROFILE(Q2) OBJTYPE(QUEUE) GROUP('h') AUTHADD(PUT)
 SET AUTHREC PROFILE(Q1) OBJTYPE(QUEUE) GROUP('g') AUTHADD(NONE)"
     ));
     let order = |script: &str| {
@@ -294,14 +296,15 @@ SET AUTHREC PROFILE(Q1) OBJTYPE(QUEUE) GROUP('g') AUTHADD(NONE)"
         Some(Vec::from_iter(order.into_iter().map(name)).join(" "))
     };
     for (script, wanted) in [
-        ("ALTER QMGR MAXUMSGS(99999)\nDEFINE QLOCAL(A)\nALTER QLOCAL(OPEN) DESCR('x')\nDEFINE REDELIVERY(A) MAXFAIL(3)", "QMGR OPEN A A"),
+        ("ALTER QMGR PERFMEV(ENABLED) ACCTQ(ON)\nDEFINE QLOCAL(A)\nALTER QLOCAL(OPEN) DESCR('x')\nDEFINE REDELIVERY(A) MAXFAIL(3)", "QMGR OPEN A A"),
         ("DEFINE QLOCAL(Z)\nALTER QALIAS(WAY) TARGET(Z)", "Z WAY"),
         ("DEFINE QLOCAL(Z) USAGE(XMITQ)\nALTER QREMOTE(R) RQMNAME(Z)", "Z R"),
         ("DEFINE QLOCAL(Z)\nALTER QMGR DEADQ(Z)", "Z QMGR"),
         ("DEFINE QLOCAL(Z)\nDEFINE SUB(U) TOPICSTR('t') DEST(Z)", "Z U"),
-        ("ALTER QMGR PERFMEV(ENABLED) ACCTQ(ON)\nALTER QALIAS(WAY) PUT(DISABLED)", "QMGR WAY"),
-        ("ALTER QLOCAL(Q1) BOQNAME(Z)\nALTER QLOCAL(Q2) BOQNAME(Z)\nDEFINE QLOCAL(Z)", "Z Q1 Q2"),
-        ("DELETE QLOCAL(Q1)\nDEFINE QLOCAL(A)", "Q1 A record"),
+        ("ALTER QLOCAL(Q1) BOQNAME(Z)\nDEFINE QLOCAL(Z)", "Z Q1"),
+        ("DEFINE QLOCAL(A)\nSET AUTHREC PROFILE(A) OBJTYPE(QUEUE) GROUP('h') AUTHADD(PUT)", "A record"),
+        ("DELETE QLOCAL(Q1)", "Q1 record"),
+        ("DELETE QLOCAL(Q2)", "record Q2"),
         ("DEFINE QLOCAL(BANK) USAGE(XMITQ) TRIGDATA(OUT)\nDEFINE QREMOTE(A) RNAME(A) RQMNAME(BANK)
 DEFINE CHANNEL(OUT) CHLTYPE(SDR) CONNAME('bank') XMITQ(BANK)\nDEFINE CHANNEL(IN) CHLTYPE(RCVR)
 SET CHLAUTH(IN) TYPE(ADDRESSMAP) ADDRESS('*') USERSRC(NOACCESS)
@@ -325,6 +328,14 @@ SET AUTHREC PROFILE(BANK) OBJTYPE(QUEUE) GROUP('g') AUTHADD(NONE)", "record reco
         "DELETE QLOCAL(OPEN)\nALTER SUB(S) DEST(WAY)",
         "DEFINE REDELIVERY('PAY.>') DLQEXPIRY(1)\nDEFINE REDELIVERY(PAY.SECRET) DLQEXPIRY(0)",
         "DEFINE REDELIVERY(Q1) MAXFAIL(1)\nALTER QLOCAL(Q1) BOQNAME(PAY.SECRET)",
+        "ALTER QLOCAL(Q1) PUT(DISABLED)\nALTER QLOCAL(Q2) PUT(ENABLED)",
+        "ALTER QLOCAL(Q2) MAXDEPTH(2)\nALTER QALIAS(WAY) TARGET(Q1)",
+        "DEFINE QLOCAL(T) TRIGGER PROCESS(T)\nDEFINE PROCESS(T)",
+        "DEFINE QLOCAL(N) BOTHRESH(1)\nALTER QMGR DEADQ(Q1)",
+        "DEFINE QREMOTE(GW) RQMNAME(QM1)\nDEFINE QLOCAL(Z)",
+        "DEFINE QLOCAL(A) BOTHRESH(1)\nDEFINE QLOCAL(DLQ.A) USAGE(DLQ)",
+        "DELETE QLOCAL(Q1)\nDEFINE QLOCAL(A)",
+        "DEFINE QLOCAL(A)\nSET AUTHREC PROFILE(A) OBJTYPE(QUEUE) GROUP('g') AUTHADD(PUT)",
         "DELETE SUB(O)\nDELETE QALIAS(WAY)",
         "DEFINE SUB(U) TOPICOBJ(OLD) DEST(OPEN)\nSET AUTHREC PROFILE(OLD) OBJTYPE(TOPIC) GROUP('g') AUTHADD(PUB)",
         "DELETE QREMOTE(R)\nDEFINE QLOCAL(R) USAGE(XMITQ)",
