@@ -163,7 +163,8 @@ impl SubscriptionHandler<'_> {
 
     /// Returns a recovered subscription, unless it is the stand-in of a definition. `known` has the rows of defined subscriptions.
     fn recover_stand_in(
-        &self,
+        &mut self,
+        step: &mut Step<'_>,
         number: u64,
         mut subscription: Subscription,
         known: &mut BTreeMap<ObjectId, Known>,
@@ -181,7 +182,8 @@ impl SubscriptionHandler<'_> {
             if let Ok(name) = KeptName::new(KeptKind::Subscription, &name) {
                 stored.name = name;
             }
-            return Some(subscription);
+            self.file_subscription(step, number, subscription, None);
+            return None;
         }
         let before = Known {
             has_stand_in: true,
@@ -319,7 +321,8 @@ impl SubscriptionHandler<'_> {
                     continue;
                 }
                 subscription.managed = managed;
-                let Some(subscription) = self.recover_stand_in(number, subscription, &mut known)
+                let Some(subscription) =
+                    self.recover_stand_in(step, number, subscription, &mut known)
                 else {
                     continue;
                 };

@@ -129,6 +129,9 @@ fn a_backlog_gets_its_own_name_if_the_last_release_has_subscribed_again() {
         .push(ferrymq_types::Change::SetSubscription(Box::new(second)));
     b.world.crash();
     b.define(TOPIC, "T", &[("TOPICSTR", "a")]);
+    b.delete(SUB, "S");
+    b.define(SUB, "S", &[("TOPICOBJ", "T"), ("DESTCLAS", "MANAGED")]);
+    b.world.crash();
     b.publish("a", "new");
     for (name, text) in [(kept.as_str(), "kept"), ("S", "new")] {
         let queue = b.subscribe(resumed(name)).destination;
