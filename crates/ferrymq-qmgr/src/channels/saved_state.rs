@@ -147,14 +147,24 @@ impl SavedState {
         names.filter_map(|it| ChannelName::new(it).ok()).collect()
     }
 
-    /// Stores that a sender is closed, and returns whether that succeeded. Concurrent calls share a write.
+    /// Stores that a sender is closed, if it is, and returns whether that succeeded. Concurrent calls share a write.
     pub(super) async fn save_closed(&self, channel: &ChannelName) -> bool {
+        if !self.senders().closed.contains_key(channel.as_str()) {
+            return true;
+        }
+        if !self.has_usable_queue() {
+            return false;
+        }
         let mut stored = self.stored.lock().await;
         let wanted = self.senders().closed.get(channel.as_str()).copied();
         let found = stored
             .as_ref()
             .and_then(|it| it.closed.get(channel.as_str()).copied());
         found == wanted || self.replace(&mut stored).await.is_ok()
+    }
+
+    pub(super) fn has_usable_queue(&self) -> bool {
+        record::has_usable_queue(&self.connection)
     }
 
     /// Has the record written soon, if it differs.

@@ -3,7 +3,6 @@
 //! Source: IBM MQ, "ALTER QLOCAL" about `USAGE`, "ALTER CHANNEL" about `XMITQ`.
 
 use std::collections::BTreeSet;
-use std::sync::Mutex;
 
 use ferrymq_engine::Closing;
 use ferrymq_mqsc::Answer;
@@ -125,10 +124,7 @@ impl Executor<'_> {
     ) -> Result<(), Box<Answer>> {
         let (all, holder) = (self.server.queue_managers(), others.holder());
         let here = closed_objects::close_sender(all, self.local, holder, channel).await;
-        here.map_err(|reason| match reason {
-            ReasonCode::RESOURCE_PROBLEM => members::must_be_stopped(self.name(), channel.as_str()),
-            _ => Answer::failed(reason, channel.as_str()),
-        })?;
+        here.map_err(|reason| self.refusal_to_delete(channel.as_str(), reason))?;
         // A member of release 0.2.0 can only check it.
         let unknown_step = Some(ReasonCode::UNEXPECTED_ERROR);
         let closed = others.close(ChangeStep::CloseSender, unknown_step).await;
@@ -161,8 +157,15 @@ impl Executor<'_> {
             return Ok(());
         }
         let here = members::check_unused(self.local, channel).await;
-        here.map_err(|reason| Answer::failed(reason, channel))?;
+        here.map_err(|reason| self.refusal_to_delete(channel, reason))?;
         others.run(ChangeStep::CheckUnused, None).await
+    }
+
+    fn refusal_to_delete(&self, channel: &str, reason: ReasonCode) -> Answer {
+        match reason {
+            ReasonCode::RESOURCE_PROBLEM => members::must_be_stopped(self.name(), channel),
+            _ => Answer::failed(reason, channel),
+        }
     }
 
     /// `DELETE CHANNEL`. A sender is closed first, so that the result of the check holds until the commit.
@@ -286,11 +289,7 @@ impl Executor<'_> {
     }
 }
 
-/// A member that does not answer would make each step wait, so its other objects are left to its timer.
 async fn release_elsewhere(closed: &[ClosedObject], index: u64) {
-    let silent = Mutex::default();
-    let steps = closed
-        .iter()
-        .map(|(_, others)| others.reopen_except(index, &silent));
+    let steps = closed.iter().map(|(_, others)| others.reopen(index));
     run_together(steps.collect()).await;
 }

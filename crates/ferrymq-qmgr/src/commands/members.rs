@@ -1,9 +1,9 @@
 //! The part of a command that the members of a uniform cluster must do themselves: the definitions do not know whether a queue is
 //! empty or a channel is in use.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use ferrymq_engine::{Closing, Reply, Request};
@@ -121,7 +121,16 @@ pub(super) async fn check_unused(
     if ChannelName::new(channel).is_ok_and(|name| local.channels.is_active(&name)) {
         return Err(mqrccf::CHANNEL_IN_USE);
     }
-    check_resolved(local, channel).await
+    check_resolved(local, channel).await?;
+    // A dry run closes nothing, so it must foresee this refusal.
+    if let Some(Closable::Sender(name)) = Closable::sender(&local.handle.objects(), channel)
+        && !local
+            .channels
+            .could_stay_closed(&name, local.condition.storage_problem().is_none())
+    {
+        return Err(ReasonCode::RESOURCE_PROBLEM);
+    }
+    Ok(())
 }
 
 /// A client of another node, and a request that it will admit.
@@ -156,32 +165,54 @@ pub(super) fn must_be_stopped(name: &QueueManagerName, channel: &str) -> Answer 
     let message = OperatorMessage {
         id: "FMQ8313E",
         text: format!(
-            "Channel {channel} could start while it is deleted, because {SYNC_QUEUE} on {name} is missing or accepts no message, as on a full disk. Run STOP CHANNEL there, and repeat the command."
+            "Channel {channel} could start while it is deleted, because {SYNC_QUEUE} on {name} is missing, inhibited or on a full disk. Run STOP CHANNEL there, and repeat the command."
         ),
     };
     Answer::message(&message, ReasonCode::RESOURCE_PROBLEM)
 }
 
+type Silent = BTreeMap<QueueManagerName, BTreeSet<String>>;
+
+/// What all objects of a command or plan have in common.
+pub(super) struct Shared {
+    holder: Holder,
+    /// The members that have not answered, and for which objects.
+    silent: Mutex<Silent>,
+}
+
+impl Shared {
+    pub(super) fn new() -> Arc<Self> {
+        Arc::new(Self {
+            holder: closed_objects::new_holder(),
+            silent: Mutex::default(),
+        })
+    }
+
+    fn silent(&self) -> MutexGuard<'_, Silent> {
+        self.silent.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
 /// The other members that have the object of a command. There are none outside a uniform cluster.
+#[derive(Clone)]
 pub(super) struct Others {
     server: Arc<CommandServer>,
     names: Vec<QueueManagerName>,
     object: String,
     who: String,
-    holder: Holder,
+    shared: Arc<Shared>,
     reopening: ChangeStep,
     /// Of the definitions that each needs for a step.
     index: u64,
 }
 
 impl Others {
-    pub(super) const fn holder(&self) -> Holder {
-        self.holder
+    pub(super) fn holder(&self) -> Holder {
+        self.shared.holder
     }
 
-    /// All objects of a plan have one holder.
-    pub(super) fn with_holder(self, holder: Holder) -> Self {
-        Self { holder, ..self }
+    pub(super) fn in_plan(self, shared: Arc<Shared>) -> Self {
+        Self { shared, ..self }
     }
 
     pub(super) fn names(&self) -> &[QueueManagerName] {
@@ -208,7 +239,9 @@ impl Others {
         let Some((name, reason)) = failures.next() else {
             return Ok(());
         };
-        if step == ChangeStep::CloseSender && reason == ReasonCode::RESOURCE_PROBLEM {
+        if matches!(step, ChangeStep::CloseSender | ChangeStep::CheckUnused)
+            && reason == ReasonCode::RESOURCE_PROBLEM
+        {
             return Err(Box::new(must_be_stopped(name, &self.object)));
         }
         Err(Box::new(refusal_by(name, &self.object, reason)))
@@ -228,32 +261,36 @@ impl Others {
     }
 
     /// Each waits until it has the definitions up to `index`. One that does not hear of it reopens by its timer.
+    ///
+    /// A silent member is not awaited again, and is only told of the objects for which it did not answer.
     pub(super) async fn reopen(&self, index: u64) {
-        self.reopen_except(index, &Mutex::default()).await;
-    }
-
-    /// Skips the `silent` members, and adds those that do not answer now.
-    pub(super) async fn reopen_except(
-        &self,
-        index: u64,
-        silent: &Mutex<BTreeSet<QueueManagerName>>,
-    ) {
-        let silent = || silent.lock().unwrap_or_else(PoisonError::into_inner);
-        let asked = Vec::from_iter(self.names.iter().filter(|it| !silent().contains(*it)));
-        let steps = Vec::from_iter(
-            asked
-                .iter()
-                .map(|it| self.run_on(it, index, self.reopening)),
-        );
-        let results: Vec<_> = futures::stream::iter(steps)
-            .buffered(ASKED_AT_ONCE)
-            .collect()
-            .await;
-        for (name, result) in asked.into_iter().zip(results) {
-            if result == Err(ReasonCode::Q_MGR_NOT_AVAILABLE) {
-                silent().insert(name.clone());
+        let mut steps = Vec::new();
+        for name in &self.names {
+            let was_for_this = self
+                .shared
+                .silent()
+                .get(name)
+                .map(|it| it.contains(&self.object));
+            match was_for_this {
+                None => steps.push(self.run_on(name, index, self.reopening)),
+                Some(true) => {
+                    let (this, name) = (self.clone(), name.clone());
+                    self.server.host().tasks().spawn(async move {
+                        let step = this.run_on(&name, index, this.reopening);
+                        this.server
+                            .host()
+                            .shutdown()
+                            .run_until_cancelled(step)
+                            .await
+                    });
+                }
+                Some(false) => {}
             }
         }
+        futures::stream::iter(steps)
+            .buffered(ASKED_AT_ONCE)
+            .count()
+            .await;
     }
 
     async fn run_on(
@@ -267,7 +304,7 @@ impl Others {
             step: step.into(),
             object: QueueName::mq_form(&self.object).into_owned(),
             who: self.who.clone(),
-            holder: self.holder,
+            holder: self.holder(),
             index,
         };
         let run = async {
@@ -286,7 +323,15 @@ impl Others {
             })
         };
         let answer = timeout(STEP_TIMEOUT, Box::pin(run)).await.ok().flatten();
-        answer.unwrap_or(Err(ReasonCode::Q_MGR_NOT_AVAILABLE))
+        let answer = answer.unwrap_or(Err(ReasonCode::Q_MGR_NOT_AVAILABLE));
+        if answer == Err(ReasonCode::Q_MGR_NOT_AVAILABLE) {
+            self.shared
+                .silent()
+                .entry(name.clone())
+                .or_default()
+                .insert(self.object.clone());
+        }
+        answer
     }
 }
 
@@ -311,7 +356,7 @@ impl Executor<'_> {
             names,
             object: object.to_owned(),
             who: self.who.to_owned(),
-            holder: closed_objects::new_holder(),
+            shared: Shared::new(),
             reopening: if matches!(
                 action.key(),
                 Some(DefinitionKey::Object(ObjectClass::Channel, _))

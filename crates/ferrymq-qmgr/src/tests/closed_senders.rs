@@ -4,13 +4,13 @@ use std::net::TcpListener;
 
 use ferrymq_mqsc::Answer;
 use ferrymq_types::{ChannelName, QueueManagerName, ReasonCode, mqrccf};
-use tokio::task::yield_now;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::rig::{MEMBERS, Rig, put};
+use super::rig::{MEMBERS, PATIENCE, Rig, put};
 use crate::application::Call;
 use crate::commands;
-use crate::commands::plan::PlanCall;
+use crate::commands::plan::{Failure, PlanCall};
 use crate::queue_managers::{LocalQueueManager, supervisor};
 
 fn member(rig: &Rig, name: &str) -> LocalQueueManager {
@@ -48,6 +48,14 @@ fn sender(name: &str, kind: &str, queue: &str) -> (String, TcpListener) {
     )
 }
 
+async fn pause(began: Instant) {
+    assert!(
+        began.elapsed() < PATIENCE,
+        "the senders did not reach the expected state"
+    );
+    tokio::task::yield_now().await;
+}
+
 fn closed_count(rig: &Rig) -> usize {
     MEMBERS
         .iter()
@@ -59,6 +67,7 @@ fn closed_count(rig: &Rig) -> usize {
 async fn regression_a_sender_starts_only_once_its_deletion_has_failed() {
     let rig = Rig::uniform("").await;
     for round in 0..16 {
+        let began = Instant::now();
         let end = ["deleted", "replaced", "refused", "restarted"][round % 4];
         let (is_triggered, (on, kind)) =
             (round & 4 == 0, [("QM1", "SDR"), ("QM2", "SVR")][round / 8]);
@@ -95,7 +104,7 @@ async fn regression_a_sender_starts_only_once_its_deletion_has_failed() {
                     .closed_senders()
                     .contains(&channel)
             }) {
-                yield_now().await;
+                pause(began).await;
             }
             member(&rig, on)
                 .channels
@@ -137,7 +146,7 @@ async fn regression_a_sender_starts_only_once_its_deletion_has_failed() {
                 supervisor::stop_deleted(all, &on).await;
                 drop(Box::pin(supervisor::start_single(all, &on)).await.unwrap());
                 while !all.local(&on).unwrap().channels.is_active(&channel) {
-                    yield_now().await;
+                    pause(began).await;
                 }
             }
             drop(turn);
@@ -145,6 +154,13 @@ async fn regression_a_sender_starts_only_once_its_deletion_has_failed() {
         let abandoned = CancellationToken::new();
         let (result, ()) = tokio::join!(call.apply(&abandoned), Box::pin(interfere));
         assert_eq!(result.is_ok(), round % 4 < 2, "round {round}");
+        // The plan of a restarted queue manager can also fail for that restart.
+        if end == "refused" || (end == "restarted" && on != "QM1") {
+            assert!(
+                matches!(&result, Err(Failure::Refused(it)) if it[0].1.reason == ReasonCode::CHANGED_MEANWHILE),
+                "round {round}"
+            );
+        }
         if result.is_ok() {
             define(&rig, on, "ALTER QLOCAL(Q) DESCR('')").await;
             assert!(partner.accept().is_err(), "round {round}");
@@ -155,7 +171,7 @@ async fn regression_a_sender_starts_only_once_its_deletion_has_failed() {
         while closed_count(&rig) > 0
             || (end != "deleted" && !member(&rig, on).channels.is_active(&channel))
         {
-            yield_now().await;
+            pause(began).await;
         }
     }
     rig.stop().await;
@@ -173,21 +189,45 @@ async fn a_sender_that_cannot_be_closed_on_one_member_stays_open_on_all() {
     assert_eq!(closed_count(&rig), 0);
 
     define(&rig, "QM2", "STOP CHANNEL(C) MODE(FORCE)").await;
-    for on in MEMBERS {
-        define(&rig, on, "ALTER QLOCAL(SYSTEM.CHANNEL.SYNCQ) PUT(DISABLED)").await;
-    }
-    for on in ["QM1", "QM3"] {
+    for (on, switches) in [
+        ("QM1", "PUT(DISABLED)"),
+        ("QM3", "PUT(ENABLED) GET(DISABLED)"),
+    ] {
+        define(
+            &rig,
+            on,
+            &format!("ALTER QLOCAL(SYSTEM.CHANNEL.SYNCQ) {switches}"),
+        )
+        .await;
         let refusal = run(&rig, "QM1", "DELETE CHANNEL(C) IGNSTATE(YES)")
             .await
-            .lines
-            .join(" ");
+            .lines;
         assert!(
-            refusal.starts_with("FMQ8313E") && refusal.contains(on),
-            "{refusal}"
+            refusal[0].starts_with("FMQ8313E") && refusal[0].contains(on),
+            "{refusal:?}"
+        );
+        let call = PlanCall {
+            server: rig.server(),
+            local: &member(&rig, "QM1"),
+            commands: &["DELETE CHANNEL(C)".to_owned()],
+            who: "rig",
+            asker: None,
+            seen: None,
+        };
+        assert!(
+            matches!(call.check().await, Err(Failure::Refused(it)) if it[0].1.lines == refusal)
         );
         assert_eq!(closed_count(&rig), 0);
         define(&rig, on, "STOP CHANNEL(C)").await;
     }
+    member(&rig, "QM3")
+        .channels
+        .close_sender(&ChannelName::new("C").unwrap())
+        .unwrap();
+    assert_eq!(
+        run(&rig, "QM3", "START CHANNEL(C)").await.reason,
+        mqrccf::CHANNEL_IN_USE
+    );
     define(&rig, "QM1", "DELETE CHANNEL(C)").await;
     rig.stop().await;
 }

@@ -27,7 +27,7 @@ use crate::security::{self, Arrival};
 use crate::{dev, run};
 
 /// Only a failing test waits this long.
-const PATIENCE: Duration = Duration::from_secs(120);
+pub(super) const PATIENCE: Duration = Duration::from_secs(120);
 
 /// The channels ALICE and BOB run as these users. Both may use Q; only alice may use PRIVATE.
 const OBJECTS: &str = "\

@@ -42,6 +42,11 @@ impl ChannelInitiator {
         }
     }
 
+    /// Whether [`Self::save_closed`] is likely to succeed.
+    pub(crate) fn could_stay_closed(&self, channel: &ChannelName, has_disk_space: bool) -> bool {
+        (has_disk_space && self.saved.has_usable_queue()) || self.is_stopped(channel)
+    }
+
     /// A deleted sender stays closed until its task is removed.
     pub(crate) fn reopen_sender(&self, channel: &ChannelName) {
         let state = self.state();

@@ -7,6 +7,7 @@ use ferrymq_channel::FastCount;
 use ferrymq_engine::{
     Browse, BrowseStep, Context, Failure, Get, ObjectName, Put, Reply, Request, Source,
 };
+use ferrymq_objects::{Enabled, Queue};
 use ferrymq_types::{
     CorrelationId, Message, MessageDescriptor, Persistence, QueueName, ReasonCode,
 };
@@ -72,6 +73,12 @@ fn queue() -> QueueName {
 fn has_queue(connection: &Connection) -> bool {
     let objects = connection.queue_manager().objects();
     objects.queues.contains_key(&queue())
+}
+
+/// Whether the queue's definition lets a record be written, and read by the next run.
+pub(super) fn has_usable_queue(connection: &Connection) -> bool {
+    let objects = connection.queue_manager().objects();
+    matches!(objects.queues.get(&queue()), Some(Queue::Local(it)) if it.base.put == Enabled::Yes && it.get == Enabled::Yes)
 }
 
 impl Record {

@@ -18,6 +18,7 @@ use super::late::{LateCheck, LateChecks};
 use super::{Failure, PlanCall, Refusals};
 use crate::commands::defined_subscriptions::{Prepared, Wanted};
 use crate::commands::in_use::{self, Resting};
+use crate::commands::members::Shared;
 use crate::commands::topics::SUBSCRIPTION;
 use crate::commands::{
     Executor, attempts, dead_letters, managed_queues, not_proposed, rights, topics,
@@ -140,6 +141,7 @@ pub(super) async fn run(
         seen,
         dry_run: is_dry_run.then_some(u64::from_be_bytes(number)),
         entry: PlanWriter::new()?,
+        shared: Shared::new(),
         needs: Needs::default(),
         subscriptions: Default::default(),
     };
@@ -208,6 +210,7 @@ struct Check<'a> {
     /// The random number of a dry run.
     dry_run: Option<u64>,
     entry: PlanWriter,
+    shared: Arc<Shared>,
     needs: Needs,
     /// Those that the plan defines or alters, and the positions of their commands.
     subscriptions: (Vec<Wanted>, Vec<usize>),
@@ -329,7 +332,11 @@ impl Check<'_> {
         objects: &QueueManager,
     ) -> Result<(), Box<Answer>> {
         let (executor, definitions) = (&self.executor, &self.definitions);
-        let others = |name: &str| executor.others(definitions, action, name);
+        let others = |name: &str| {
+            executor
+                .others(definitions, action, name)
+                .in_plan(self.shared.clone())
+        };
         let mut later = |check| {
             self.needs.late.add(position, check);
             Ok(())

@@ -15,7 +15,6 @@ use crate::commands::members::{self, Others};
 use crate::concurrency::run_together;
 use crate::engine_thread::handle::{QueueManagerHandle, unexpected};
 use crate::queue_managers::Closable;
-use crate::queue_managers::closed_objects::Holder;
 use crate::replication::MemberCall;
 
 /// Fails with 2055 if the queue has messages, or else with 2042 if it is open.
@@ -80,7 +79,6 @@ impl Executor<'_> {
 #[derive(Default)]
 pub(super) struct IdleObjects {
     objects: BTreeMap<Closable, (usize, Others)>,
-    holder: Option<Holder>,
 }
 
 impl IdleObjects {
@@ -88,9 +86,7 @@ impl IdleObjects {
         // A plan may join a uniform cluster between two commands for an object, or leave it.
         let covers = |(_, known): &(usize, Others)| known.names().len() >= others.names().len();
         if !self.objects.get(&object).is_some_and(covers) {
-            let holder = *self.holder.get_or_insert(others.holder());
-            self.objects
-                .insert(object, (position, others.with_holder(holder)));
+            self.objects.insert(object, (position, others));
         }
     }
 

@@ -1,11 +1,12 @@
 //! The checks that reserve nothing, so that their result soon gets out of date. A plan runs them last, just before it is proposed.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use ferrymq_metadata::PROPOSED_TOGETHER_MAX;
 use ferrymq_mqsc::Answer;
 use ferrymq_objects::{Action, Definitions};
-use ferrymq_types::QueueName;
+use ferrymq_types::{QueueName, ReasonCode};
 
 use super::Refusals;
 use crate::commands::Executor;
@@ -66,8 +67,18 @@ impl LateChecks {
         commands: &[String],
         (before, after): (&Definitions, &Definitions),
     ) -> Refusals {
+        let is_member_down = &AtomicBool::new(false);
         let checks = self.checks.iter().map(|(position, check)| async move {
-            Some((*position, Box::pin(check.refusal(executor)).await?))
+            // It would make each of the rest wait.
+            if is_member_down.load(Ordering::Relaxed) {
+                return None;
+            }
+            let refusal = Box::pin(check.refusal(executor)).await?;
+            is_member_down.fetch_or(
+                refusal.reason == ReasonCode::Q_MGR_NOT_AVAILABLE,
+                Ordering::Relaxed,
+            );
+            Some((*position, refusal))
         });
         let mut refusals =
             Vec::from_iter(run_together(checks.collect()).await.into_iter().flatten());
