@@ -71,8 +71,9 @@ fn regression_one_refused_command_stops_the_whole_file_and_its_dry_run() {
         ("ALTER QLOCAL(FULL) USAGE(XMITQ)", "AMQ8143E"),
         (
             "DELETE QLOCAL(FULL)\nDEFINE QALIAS(FULL) TARGET(A)",
-            "already exists",
+            "AMQ8143E",
         ),
+        ("DELETE QLOCAL(FULL)", "AMQ8143E"),
         ("DELETE TOPIC(T)", "FMQ9726E"),
         (
             "DEFINE SUB(TAKEN) TOPICSTR('t') DEST(FULL)",
@@ -155,10 +156,10 @@ fn checked_apply(dev: &Node<'_>, changes: &str) -> Child {
         Vec::from_iter((0..12).map(|n| format!("DEFINE NAMELIST(L{n}) NAMES({names})\n"))).concat()
     };
     dev.check(&["mqsc", "-f", &home.file("lists", lists("A"))], 0);
-    let file = home.file("file", lists(&names) + changes);
+    let file = home.file("file", export(dev) + &lists(&names) + changes);
     let mut apply = home.command(&["config", "apply", &file, "--yes", "--url", &dev.served.url]);
     let mut apply = apply
-        .arg("--allow-partial")
+        .args(["--allow-partial", "--prune"])
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()

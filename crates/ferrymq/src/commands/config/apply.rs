@@ -36,7 +36,7 @@ pub(super) async fn run(
             .map(|change| Step {
                 change,
                 refusal: None,
-                is_required: false,
+                is_required: !args.prune,
             })
             .collect(),
     );
@@ -95,7 +95,7 @@ pub(super) async fn run(
 struct Step {
     change: Change,
     refusal: Option<RunMqscResponse>,
-    /// A queue with messages cannot be left out any more: they came after the check.
+    /// A queue with messages cannot be left out: there is no `--prune`, or they came after the check.
     is_required: bool,
 }
 
