@@ -15,8 +15,7 @@ use ferrymq_types::QueueName;
 use crate::export::{Definition, Subject, definitions};
 use crate::plan::Change;
 
-/// Attributes that decide neither where a message goes nor who gets it. The switches of events, which end in `EV`, and a higher `MAXDEPTH`
-/// count as such.
+/// Attributes that decide neither where a message goes nor who gets it, besides the switches of events, which end in `EV`.
 pub(crate) const TUNING: &[&str] = &[
     "ACCTINT", "ACCTMQI", "ACCTQ", "BATCHHB", "BATCHINT", "BATCHLIM", "BATCHSZ", "BATCHWND",
     "COMPHDR", "COMPMSG", "DESCR", "DISCINT", "HBINT", "KAINT", "LONGTMR", "MONCHL", "MONQ",
@@ -30,7 +29,7 @@ const CHAIN_MAX: usize = 16;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Stage {
     Tuning,
-    /// Restricts an object that is to be defined or deleted, or gives a new queue its policy.
+    /// Restricts an object that is to be defined, or gives a new queue its policy.
     Before,
     /// No old definition names it.
     NewQueue,
@@ -76,7 +75,6 @@ type Names<'a> = BTreeSet<Cow<'a, str>>;
 
 struct Context<'a> {
     named_before: Names<'a>,
-    named_in_plan: Names<'a>,
     old_queues: Names<'a>,
     /// Those who have an authority record with a wildcard.
     with_patterns: BTreeSet<(AuthorityObject, &'a Entity)>,
@@ -110,11 +108,6 @@ impl<'a> Context<'a> {
         Self {
             with_patterns,
             named_before: old.iter().flat_map(named).collect(),
-            named_in_plan: changes
-                .iter()
-                .map(Change::definition)
-                .flat_map(named)
-                .collect(),
             old_queues: queues.map(|(_, name)| QueueName::mq_form(name)).collect(),
             added: added.difference(&removed).copied().collect(),
             removed: removed.difference(&added).copied().collect(),
@@ -135,7 +128,7 @@ impl<'a> Context<'a> {
             Subject::ChannelRule { profile, .. } => (AuthorityObject::Channel, profile.as_str()),
             // New objects inherit from some of these, and messages reach others without being sent there.
             Subject::Object { name, .. } if name.starts_with("SYSTEM.") => return Stage::Alone,
-            _ if is_tuning(change) => return Stage::Tuning,
+            _ if self.is_tuning(change) => return Stage::Tuning,
             Subject::Object {
                 kind: ObjectKind::Redelivery,
                 name,
@@ -148,34 +141,40 @@ impl<'a> Context<'a> {
             Subject::Object { .. } | Subject::QueueManager => return Stage::Alone,
         };
         // Without its object, a grant would apply to a cluster queue or a dynamic queue of that name.
-        let is_grant = !definition.authorities.is_empty();
-        let is_early = match change {
-            Change::Add(_) if self.added.contains(&profile) => !is_grant,
-            Change::Remove(_) if self.removed.contains(&profile) => is_grant,
-            Change::Add(_) | Change::Remove(_) | Change::Alter { .. } => return Stage::Alone,
-        };
-        if is_early {
-            Stage::Before
-        } else {
-            Stage::After
+        match (change, definition.authorities.is_empty()) {
+            (Change::Add(_), true) if self.added.contains(&profile) => Stage::Before,
+            (Change::Add(_), false) if self.added.contains(&profile) => Stage::After,
+            (Change::Remove(_), true) if self.removed.contains(&profile) => Stage::After,
+            _ => Stage::Alone,
         }
     }
 
-    fn stage_of_new(&self, new: &Definition, kind: ObjectKind, name: &str) -> Stage {
-        let text = |keyword| {
-            new.attributes
-                .get(keyword)
-                .and_then(AttributeValue::as_str)
-                .unwrap_or_default()
+    /// Room on a queue that takes the messages of others would change where those go.
+    fn is_tuning(&self, change: &Change) -> bool {
+        let Change::Alter { from, to } = change else {
+            return false;
         };
+        let depth = |it: &Definition| {
+            it.attributes
+                .get("MAXDEPTH")
+                .and_then(AttributeValue::as_u64)
+        };
+        let gains_room = depth(to) > depth(from)
+            && text(to, "USAGE") == "NORMAL"
+            && object(to)
+                .is_some_and(|(_, name)| !self.named_before.contains(&QueueName::mq_form(name)));
+        changed_keywords(change).all(|it| it == "MAXDEPTH" && gains_room)
+    }
+
+    fn stage_of_new(&self, new: &Definition, kind: ObjectKind, name: &str) -> Stage {
         let name = QueueName::mq_form(name);
-        // A queue manager alias leads to any queue, and a policy can derive the name of a queue for failed messages.
-        let has_hidden_links = matches!(
-            kind,
-            ObjectKind::ClusterSenderChannel | ObjectKind::ClusterReceiverChannel
-        ) || (kind == ObjectKind::RemoteQueue
-            && text("RNAME").trim().is_empty())
-            || (matches!(text("USAGE"), "DLQ" | "EXPIRY") && !self.named_in_plan.contains(&name));
+        // Clusters, queue manager aliases, topics and policies link queues without naming them.
+        let has_hidden_links = ["CLUSTER", "CLUSNL"]
+            .iter()
+            .any(|it| !text(new, it).is_empty())
+            || (kind == ObjectKind::RemoteQueue && text(new, "RNAME").is_empty())
+            || text(new, "TARGTYPE") == "TOPIC"
+            || matches!(text(new, "USAGE"), "DLQ" | "EXPIRY");
         if kind.is_channel() && !has_hidden_links {
             Stage::NewChannel
         } else if kind.is_queue() && !has_hidden_links && !self.named_before.contains(&name) {
@@ -262,10 +261,7 @@ fn changed_keywords(change: &Change) -> impl Iterator<Item = &str> {
     if let Change::Alter { from, to } = change {
         for (keyword, _) in from.attributes.iter().chain(to.attributes.iter()) {
             let (old, new) = (from.attributes.get(keyword), to.attributes.get(keyword));
-            let rises = matches!((old, new), (Some(AttributeValue::Number(old)), Some(AttributeValue::Number(new))) if new > old);
-            let is_tuning = TUNING.contains(&keyword)
-                || keyword.ends_with("EV")
-                || (rises && keyword == "MAXDEPTH");
+            let is_tuning = TUNING.contains(&keyword) || keyword.ends_with("EV");
             if old != new && !is_tuning {
                 changed.insert(keyword);
             }
@@ -274,8 +270,12 @@ fn changed_keywords(change: &Change) -> impl Iterator<Item = &str> {
     changed.into_iter()
 }
 
-fn is_tuning(change: &Change) -> bool {
-    matches!(change, Change::Alter { .. }) && changed_keywords(change).next().is_none()
+fn text<'a>(definition: &'a Definition, keyword: &str) -> &'a str {
+    let value = definition.attributes.get(keyword);
+    value
+        .and_then(AttributeValue::as_str)
+        .unwrap_or_default()
+        .trim()
 }
 
 fn object(definition: &Definition) -> Option<(ObjectKind, &str)> {
