@@ -147,11 +147,8 @@ impl SavedState {
         names.filter_map(|it| ChannelName::new(it).ok()).collect()
     }
 
-    /// Stores that a sender is closed, if it is, and returns whether that succeeded. Concurrent calls share a write.
+    /// Stores that a sender is closed, and returns whether that succeeded. Concurrent calls share a write.
     pub(super) async fn save_closed(&self, channel: &ChannelName) -> bool {
-        if !self.senders().closed.contains_key(channel.as_str()) {
-            return true;
-        }
         if !self.has_usable_queue() {
             return false;
         }

@@ -163,7 +163,7 @@ impl Executor<'_> {
 
     fn refusal_to_delete(&self, channel: &str, reason: ReasonCode) -> Answer {
         match reason {
-            ReasonCode::RESOURCE_PROBLEM => members::must_be_stopped(self.name(), channel),
+            ReasonCode::RESOURCE_PROBLEM => members::cannot_be_closed(self.name(), channel),
             _ => Answer::failed(reason, channel),
         }
     }

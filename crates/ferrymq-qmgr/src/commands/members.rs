@@ -123,11 +123,9 @@ pub(super) async fn check_unused(
     }
     check_resolved(local, channel).await?;
     // A dry run closes nothing, so it must foresee this refusal.
-    if let Some(Closable::Sender(name)) = Closable::sender(&local.handle.objects(), channel)
-        && !local
-            .channels
-            .could_stay_closed(&name, local.condition.storage_problem().is_none())
-    {
+    let can_save =
+        local.channels.has_usable_sync_queue() && local.condition.storage_problem().is_none();
+    if !can_save && Closable::sender(&local.handle.objects(), channel).is_some() {
         return Err(ReasonCode::RESOURCE_PROBLEM);
     }
     Ok(())
@@ -161,22 +159,22 @@ pub(super) fn refusal_by(name: &QueueManagerName, object: &str, reason: ReasonCo
 }
 
 /// The answer to the deletion of a sender that would not stay closed through a restart.
-pub(super) fn must_be_stopped(name: &QueueManagerName, channel: &str) -> Answer {
+pub(super) fn cannot_be_closed(name: &QueueManagerName, channel: &str) -> Answer {
     let message = OperatorMessage {
         id: "FMQ8313E",
         text: format!(
-            "Channel {channel} could start while it is deleted, because {SYNC_QUEUE} on {name} is missing, inhibited or on a full disk. Run STOP CHANNEL there, and repeat the command."
+            "Channel {channel} could start while it is deleted, because {SYNC_QUEUE} on {name} is missing, inhibited or on a full disk. Correct that and repeat the command. Until then, use STOP CHANNEL."
         ),
     };
     Answer::message(&message, ReasonCode::RESOURCE_PROBLEM)
 }
 
-type Silent = BTreeMap<QueueManagerName, BTreeSet<String>>;
+type Silent = BTreeMap<QueueManagerName, Arc<tokio::sync::Mutex<bool>>>;
 
 /// What all objects of a command or plan have in common.
 pub(super) struct Shared {
     holder: Holder,
-    /// The members that have not answered, and for which objects.
+    /// The members that have not answered, and whether a later attempt to reopen has failed too.
     silent: Mutex<Silent>,
 }
 
@@ -242,7 +240,7 @@ impl Others {
         if matches!(step, ChangeStep::CloseSender | ChangeStep::CheckUnused)
             && reason == ReasonCode::RESOURCE_PROBLEM
         {
-            return Err(Box::new(must_be_stopped(name, &self.object)));
+            return Err(Box::new(cannot_be_closed(name, &self.object)));
         }
         Err(Box::new(refusal_by(name, &self.object, reason)))
     }
@@ -262,30 +260,23 @@ impl Others {
 
     /// Each waits until it has the definitions up to `index`. One that does not hear of it reopens by its timer.
     ///
-    /// A silent member is not awaited again, and is only told of the objects for which it did not answer.
+    /// A silent member is told in the background, one object at a time, until it is silent again.
     pub(super) async fn reopen(&self, index: u64) {
         let mut steps = Vec::new();
         for name in &self.names {
-            let was_for_this = self
-                .shared
-                .silent()
-                .get(name)
-                .map(|it| it.contains(&self.object));
-            match was_for_this {
-                None => steps.push(self.run_on(name, index, self.reopening)),
-                Some(true) => {
-                    let (this, name) = (self.clone(), name.clone());
-                    self.server.host().tasks().spawn(async move {
-                        let step = this.run_on(&name, index, this.reopening);
-                        this.server
-                            .host()
-                            .shutdown()
-                            .run_until_cancelled(step)
-                            .await
-                    });
-                }
-                Some(false) => {}
-            }
+            let Some(is_given_up) = self.shared.silent().get(name).cloned() else {
+                steps.push(self.run_on(name, index, self.reopening));
+                continue;
+            };
+            let (this, name, host) = (self.clone(), name.clone(), self.server.host());
+            let step = async move {
+                let mut is_given_up = is_given_up.lock().await;
+                *is_given_up = *is_given_up
+                    || this.run_on(&name, index, this.reopening).await
+                        == Err(ReasonCode::Q_MGR_NOT_AVAILABLE);
+            };
+            host.tasks()
+                .spawn(host.shutdown().clone().run_until_cancelled_owned(step));
         }
         futures::stream::iter(steps)
             .buffered(ASKED_AT_ONCE)
@@ -325,11 +316,7 @@ impl Others {
         let answer = timeout(STEP_TIMEOUT, Box::pin(run)).await.ok().flatten();
         let answer = answer.unwrap_or(Err(ReasonCode::Q_MGR_NOT_AVAILABLE));
         if answer == Err(ReasonCode::Q_MGR_NOT_AVAILABLE) {
-            self.shared
-                .silent()
-                .entry(name.clone())
-                .or_default()
-                .insert(self.object.clone());
+            self.shared.silent().entry(name.clone()).or_default();
         }
         answer
     }

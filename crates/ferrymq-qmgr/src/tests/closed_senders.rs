@@ -189,26 +189,21 @@ async fn a_sender_that_cannot_be_closed_on_one_member_stays_open_on_all() {
     assert_eq!(closed_count(&rig), 0);
 
     define(&rig, "QM2", "STOP CHANNEL(C) MODE(FORCE)").await;
-    for (on, switches) in [
-        ("QM1", "PUT(DISABLED)"),
-        ("QM3", "PUT(ENABLED) GET(DISABLED)"),
-    ] {
+    for (on, switches) in [("QM1", "PUT(DISABLED)"), ("QM3", "GET(DISABLED)")] {
         define(
             &rig,
             on,
             &format!("ALTER QLOCAL(SYSTEM.CHANNEL.SYNCQ) {switches}"),
         )
         .await;
-        let refusal = run(&rig, "QM1", "DELETE CHANNEL(C) IGNSTATE(YES)")
-            .await
-            .lines;
+        let refusal = run(&rig, on, "DELETE CHANNEL(C) IGNSTATE(YES)").await.lines;
         assert!(
             refusal[0].starts_with("FMQ8313E") && refusal[0].contains(on),
             "{refusal:?}"
         );
         let call = PlanCall {
             server: rig.server(),
-            local: &member(&rig, "QM1"),
+            local: &member(&rig, on),
             commands: &["DELETE CHANNEL(C)".to_owned()],
             who: "rig",
             asker: None,
@@ -218,16 +213,13 @@ async fn a_sender_that_cannot_be_closed_on_one_member_stays_open_on_all() {
             matches!(call.check().await, Err(Failure::Refused(it)) if it[0].1.lines == refusal)
         );
         assert_eq!(closed_count(&rig), 0);
-        define(&rig, on, "STOP CHANNEL(C)").await;
+        define(
+            &rig,
+            on,
+            "ALTER QLOCAL(SYSTEM.CHANNEL.SYNCQ) PUT(ENABLED) GET(ENABLED)",
+        )
+        .await;
     }
-    member(&rig, "QM3")
-        .channels
-        .close_sender(&ChannelName::new("C").unwrap())
-        .unwrap();
-    assert_eq!(
-        run(&rig, "QM3", "START CHANNEL(C)").await.reason,
-        mqrccf::CHANNEL_IN_USE
-    );
     define(&rig, "QM1", "DELETE CHANNEL(C)").await;
     rig.stop().await;
 }

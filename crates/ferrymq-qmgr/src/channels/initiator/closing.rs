@@ -31,9 +31,9 @@ impl ChannelInitiator {
         Ok(())
     }
 
-    /// Waits until the next run would find the sender closed, or else stopped. Fails with 2102 if it would not.
+    /// Waits until the next run would find the sender closed. Fails with 2102 if it would not.
     pub(crate) async fn save_closed(&self, channel: &ChannelName) -> Result<(), ReasonCode> {
-        if self.saved.save_closed(channel).await || self.is_stopped(channel) {
+        if self.saved.save_closed(channel).await {
             Ok(())
         } else if self.handle.confirm().await {
             Err(ReasonCode::RESOURCE_PROBLEM)
@@ -42,9 +42,9 @@ impl ChannelInitiator {
         }
     }
 
-    /// Whether [`Self::save_closed`] is likely to succeed.
-    pub(crate) fn could_stay_closed(&self, channel: &ChannelName, has_disk_space: bool) -> bool {
-        (has_disk_space && self.saved.has_usable_queue()) || self.is_stopped(channel)
+    /// Whether [`Self::save_closed`] can succeed, given space on the disk.
+    pub(crate) fn has_usable_sync_queue(&self) -> bool {
+        self.saved.has_usable_queue()
     }
 
     /// A deleted sender stays closed until its task is removed.

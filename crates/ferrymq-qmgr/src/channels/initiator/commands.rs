@@ -87,10 +87,6 @@ impl ChannelInitiator {
             return Err(ChannelCommandError::NotFound(name.clone()));
         }
         let _in_order = self.starting_or_stopping.lock().await;
-        // Its stop may be all that keeps a closed sender from starting after a restart.
-        if !Box::pin(self.saved.save_closed(name)).await {
-            return Err(ChannelCommandError::InUse(name.clone()));
-        }
         self.handle.instances().set_stopped(name, false);
         for request in self.decide(|it, effects| it.start(name, effects)) {
             self.ask(request).await?;
