@@ -100,6 +100,18 @@ fn regression_one_refused_command_stops_the_whole_file_and_its_dry_run() {
         assert_has(&dry_run.1, cause);
         assert_eq!(dev.check(&["config", "apply", &file, "--yes"], 3), dry_run);
     }
+    // `--prune` leaves the queue, so its name stays taken.
+    let file = home.file(
+        "file",
+        format!("{before}DELETE QLOCAL(FULL)\nDEFINE QALIAS(FULL) TARGET(A)"),
+    );
+    for option in ["--dry-run", "--yes"] {
+        assert_has(
+            &dev.check(&["config", "apply", &file, "--prune", option], 3)
+                .1,
+            "already exists",
+        );
+    }
     for text in ["", "* a comment\nDISPLAY QMGR\n"] {
         let (_, error) = dev.check(
             &[

@@ -292,7 +292,15 @@ SET AUTHREC PROFILE(Q1) OBJTYPE(QUEUE) GROUP('g') AUTHADD(NONE)"
             Subject::QueueManager => "QMGR",
             Subject::Authority { .. } | Subject::ChannelRule { .. } => "record",
         };
-        let order = stepwise_order(before.queue_manager(), &proposal.changes).ok()?;
+        let order = stepwise_order(before.queue_manager(), &proposal.changes);
+        // A refusal names two different changes, so both if there are only two.
+        if let Err((first, second)) = order {
+            assert!(
+                first != second && first.max(second) < proposal.changes.len(),
+                "{script}"
+            );
+        }
+        let order = order.ok()?;
         Some(Vec::from_iter(order.into_iter().map(name)).join(" "))
     };
     for (script, wanted) in [
@@ -341,6 +349,8 @@ SET AUTHREC PROFILE(BANK) OBJTYPE(QUEUE) GROUP('g') AUTHADD(NONE)", "record reco
         "DEFINE QALIAS(A) TARGTYPE(TOPIC) TARGET(OLD)\nDEFINE QLOCAL(Z)",
         "DEFINE QLOCAL(A) CLUSTER(C)\nSET AUTHREC PROFILE(A) OBJTYPE(QUEUE) GROUP('h') AUTHADD(PUT)",
         "DEFINE QLOCAL(A)\nDEFINE QLOCAL(DLQ.A) USAGE(DLQ)\nDEFINE QALIAS(B) TARGET(DLQ.A)",
+        "DELETE SUB(O)\nDEFINE SUB(U) TOPICSTR('o') DEST(WAY)",
+        "DELETE SUB(S)\nDEFINE SUB(U) TOPICSTR('s') DEST(OPEN)",
         "DELETE SUB(O)\nDELETE QALIAS(WAY)",
         "DEFINE SUB(U) TOPICOBJ(OLD) DEST(OPEN)\nSET AUTHREC PROFILE(OLD) OBJTYPE(TOPIC) GROUP('g') AUTHADD(PUB)",
         "DELETE QREMOTE(R)\nDEFINE QLOCAL(R) USAGE(XMITQ)",
