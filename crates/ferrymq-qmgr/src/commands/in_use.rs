@@ -125,9 +125,7 @@ impl Executor<'_> {
         let (all, holder) = (self.server.queue_managers(), others.holder());
         let here = closed_objects::close_sender(all, self.local, holder, channel).await;
         here.map_err(|reason| self.refusal_to_delete(channel.as_str(), reason))?;
-        // A member of release 0.2.0 can only check it.
-        let unknown_step = Some(ReasonCode::UNEXPECTED_ERROR);
-        let closed = others.close(ChangeStep::CloseSender, unknown_step).await;
+        let closed = others.close(ChangeStep::CloseSender, None).await;
         if closed.is_err() {
             self.release_here(&Closable::Sender(channel.clone()), holder)
                 .await;

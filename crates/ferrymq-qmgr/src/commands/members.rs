@@ -54,6 +54,13 @@ pub(crate) async fn run_step(
     let closed = server.queue_managers().closed_objects();
     let closing = match request.step() {
         ChangeStep::Unspecified => return Err(ReasonCode::UNEXPECTED_ERROR),
+        // A node of release 0.2.0 would delete the sender without closing it.
+        ChangeStep::CheckUnused
+            if request.holder == 0
+                && Closable::sender(&local.handle.objects(), &request.object).is_some() =>
+        {
+            return Err(ReasonCode::NODES_TOO_OLD);
+        }
         ChangeStep::CheckUnused => return check_unused(&local, &request.object).await,
         ChangeStep::CheckResolved => return check_resolved(&local, &request.object).await,
         ChangeStep::Reopen => {
@@ -169,6 +176,16 @@ pub(super) fn cannot_be_closed(name: &QueueManagerName, channel: &str) -> Answer
     Answer::message(&message, ReasonCode::RESOURCE_PROBLEM)
 }
 
+fn too_old_to_close(name: &QueueManagerName, channel: &str) -> Answer {
+    let message = OperatorMessage {
+        id: "FMQ8315E",
+        text: format!(
+            "Channel {channel} could start while it is deleted, because member {name} runs an older release. Upgrade its node and repeat the command."
+        ),
+    };
+    Answer::message(&message, ReasonCode::NODES_TOO_OLD)
+}
+
 type Silent = BTreeMap<QueueManagerName, Arc<tokio::sync::Mutex<bool>>>;
 
 /// What all objects of a command or plan have in common.
@@ -237,12 +254,16 @@ impl Others {
         let Some((name, reason)) = failures.next() else {
             return Ok(());
         };
-        if matches!(step, ChangeStep::CloseSender | ChangeStep::CheckUnused)
-            && reason == ReasonCode::RESOURCE_PROBLEM
-        {
-            return Err(Box::new(cannot_be_closed(name, &self.object)));
-        }
-        Err(Box::new(refusal_by(name, &self.object, reason)))
+        Err(Box::new(match (step, reason) {
+            (ChangeStep::CloseSender | ChangeStep::CheckUnused, ReasonCode::RESOURCE_PROBLEM) => {
+                cannot_be_closed(name, &self.object)
+            }
+            // Release 0.2.0 does not know the step.
+            (ChangeStep::CloseSender, ReasonCode::UNEXPECTED_ERROR) => {
+                too_old_to_close(name, &self.object)
+            }
+            _ => refusal_by(name, &self.object, reason),
+        }))
     }
 
     /// Closes the object on all of them, or on none.

@@ -16,7 +16,7 @@ impl ChannelInitiator {
     pub(crate) fn close_sender(&self, channel: &ChannelName) -> Result<(), ReasonCode> {
         let state = self.state();
         if let Some(sender) = state.senders.get(channel) {
-            // The task handles each input under this lock. The machine leaves its rest before the shown state, and reaches it before.
+            // The task handles each input under this lock. The displayed state lags behind the machine's, so both must be idle.
             let is_closed = sender.is_closed.send_if_modified(|is_closed| {
                 *is_closed =
                     is_idle(sender.status.state()) && is_idle(sender.status.with(|it| it.state()));
