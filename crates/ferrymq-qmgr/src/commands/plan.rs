@@ -16,6 +16,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{CommandServer, Executor};
 use crate::authorities::Asker;
+use crate::concurrency::run_together_until;
 use crate::error::call_error_with;
 use crate::queue_managers::LocalQueueManager;
 
@@ -23,6 +24,15 @@ pub(crate) use closing::CheckIdle;
 
 /// The position and the answer of each command that is refused.
 pub(crate) type Refusals = Vec<(usize, Answer)>;
+
+/// Runs checks side by side. It stops at a member that is down, which would make each of the rest wait.
+async fn collect_refusals(checks: Vec<impl Future<Output = Option<(usize, Answer)>>>) -> Refusals {
+    let results = run_together_until(
+        checks,
+        |refusal| matches!(refusal, Some((_, it)) if it.reason == ReasonCode::Q_MGR_NOT_AVAILABLE),
+    );
+    results.await.into_iter().flatten().collect()
+}
 
 /// `who`, `asker` and `seen` are as for [`super::run`].
 pub(crate) struct PlanCall<'a> {

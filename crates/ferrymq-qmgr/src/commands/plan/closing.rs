@@ -1,18 +1,17 @@
 //! The queues and senders that a plan deletes, and the queues that get another `USAGE`. They are closed on all members while the plan is decided.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use ferrymq_engine::{ClientRequest, Reply, Request};
 use ferrymq_mqsc::Answer;
 use ferrymq_objects::Command;
 use ferrymq_types::{QueueName, ReasonCode};
 
-use super::{Failure, Refusals};
+use super::{Failure, Refusals, collect_refusals};
 use crate::commands::Executor;
 use crate::commands::in_use::ClosedObject;
 use crate::commands::members::{self, Others};
-use crate::concurrency::run_together;
+use crate::concurrency::run_together_until;
 use crate::engine_thread::handle::{QueueManagerHandle, unexpected};
 use crate::queue_managers::Closable;
 use crate::replication::MemberCall;
@@ -92,7 +91,6 @@ impl IdleObjects {
 
     /// Finds the queues that could not be closed now. Senders have a late check.
     pub(super) async fn refusals(&self, executor: &Executor<'_>) -> Refusals {
-        let is_member_down = &AtomicBool::new(false);
         let checks = self
             .objects
             .iter()
@@ -100,37 +98,24 @@ impl IdleObjects {
                 let Closable::Queue(queue) = object else {
                     return None;
                 };
-                if is_member_down.load(Ordering::Relaxed) {
-                    return None;
-                }
                 let refusal = Box::pin(executor.check_idle(queue, others)).await.err()?;
-                is_member_down.fetch_or(
-                    refusal.reason == ReasonCode::Q_MGR_NOT_AVAILABLE,
-                    Ordering::Relaxed,
-                );
                 Some((*position, *refusal))
             });
-        Vec::from_iter(run_together(checks.collect()).await.into_iter().flatten())
+        collect_refusals(checks.collect()).await
     }
 
     /// Closes all of them, or none.
     pub(super) async fn close(self, executor: &Executor<'_>) -> Result<Vec<ClosedObject>, Failure> {
-        let has_failed = &AtomicBool::new(false);
         let steps = self
             .objects
             .into_iter()
             .map(|(object, (position, others))| async move {
-                // A member that is down would make each of the rest wait.
-                if has_failed.load(Ordering::Relaxed) {
-                    return None;
-                }
                 let closed = Box::pin(executor.close_idle(&object, &others)).await;
-                has_failed.fetch_or(closed.is_err(), Ordering::Relaxed);
                 let closed = closed.map_err(|answer| (position, *answer));
-                Some(closed.map(|()| (object, others)))
+                closed.map(|()| (object, others))
             });
         let (mut closed, mut refusals) = (Vec::new(), Vec::new());
-        for result in run_together(steps.collect()).await.into_iter().flatten() {
+        for result in run_together_until(steps.collect(), Result::is_err).await {
             match result {
                 Ok(object) => closed.push(object),
                 Err(refusal) => refusals.push(refusal),

@@ -1,17 +1,15 @@
 //! The checks that reserve nothing, so that their result soon gets out of date. A plan runs them last, just before it is proposed.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use ferrymq_metadata::PROPOSED_TOGETHER_MAX;
 use ferrymq_mqsc::Answer;
 use ferrymq_objects::{Action, Definitions};
-use ferrymq_types::{QueueName, ReasonCode};
+use ferrymq_types::QueueName;
 
-use super::Refusals;
+use super::{Refusals, collect_refusals};
 use crate::commands::Executor;
 use crate::commands::members::Others;
-use crate::concurrency::run_together;
 
 pub(super) enum LateCheck {
     ChannelUnused(String, Others),
@@ -67,21 +65,10 @@ impl LateChecks {
         commands: &[String],
         (before, after): (&Definitions, &Definitions),
     ) -> Refusals {
-        let is_member_down = &AtomicBool::new(false);
         let checks = self.checks.iter().map(|(position, check)| async move {
-            // It would make each of the rest wait.
-            if is_member_down.load(Ordering::Relaxed) {
-                return None;
-            }
-            let refusal = Box::pin(check.refusal(executor)).await?;
-            is_member_down.fetch_or(
-                refusal.reason == ReasonCode::Q_MGR_NOT_AVAILABLE,
-                Ordering::Relaxed,
-            );
-            Some((*position, refusal))
+            Some((*position, Box::pin(check.refusal(executor)).await?))
         });
-        let mut refusals =
-            Vec::from_iter(run_together(checks.collect()).await.into_iter().flatten());
+        let mut refusals = collect_refusals(checks.collect()).await;
         for some in self.new_queues.chunks(PROPOSED_TOGETHER_MAX) {
             let names = some.iter().map(|(_, name)| name.clone()).collect();
             if !Box::pin(executor.has_dynamic_queue(names)).await {
