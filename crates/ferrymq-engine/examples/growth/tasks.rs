@@ -117,7 +117,7 @@ mod tests {
         application/session::ask autoconfig/first_start::pause backup/freshness::catch_up_replica backup/mod::pace
         backup/participant::pin backup/prepared::keep channels/locator::until_active
         channels/receiver_task::memory_poll channels/receiver_task::next channels/requester_task::run
-        channels/saved_state::close channels/saved_state::keep_current channels/sender_task::reached
+        channels/saved_state::keep_current channels/saved_state::shut_down channels/sender_task::reached
         queue_managers/closed_objects::close_in_engine queue_managers/closed_objects::start_timer dynamic_queues::before_creation
         engine_thread/handle::reserve engine_thread/reads::patiently engine_thread/sync_delay::receive_before
         engine_thread/unstored::write_batch events::over homes/claims::await_change host::pause

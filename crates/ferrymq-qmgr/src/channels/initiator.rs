@@ -26,7 +26,7 @@ use crate::channels::requester_task::{RequesterJob, RequesterTask};
 use crate::channels::saved_state::SavedState;
 use crate::channels::sender_task::SenderTask;
 use crate::channels::totals::Totals;
-use crate::channels::{Call, ConnectionStatus, Dialer, Instance, Shown, Status};
+use crate::channels::{Call, ConnectionStatus, Dialer, Instance, Shown, Status, is_idle};
 use crate::engine_thread::handle::{Connection, QueueManagerHandle, unexpected};
 use crate::events::Triggered;
 use crate::ids;
@@ -34,10 +34,6 @@ use crate::ids;
 pub(crate) use commands::{ChannelCommandError, Partner};
 
 type Effects = Vec<(ChannelName, InitiatorEffect)>;
-
-const fn is_idle(state: ChannelState) -> bool {
-    matches!(state, ChannelState::Inactive | ChannelState::Stopped)
-}
 
 /// A sending channel's task, as the initiator sees it.
 #[derive(Debug)]
@@ -277,7 +273,7 @@ impl ChannelInitiator {
 
     /// The last step of a clean stop. It waits for the engine at most for `limit`.
     pub(crate) async fn save_state(&self, limit: Duration) {
-        self.saved.close(limit).await;
+        self.saved.shut_down(limit).await;
     }
 
     fn report_unusable(&self, channel: &ChannelName, why: &dyn std::fmt::Display) {
@@ -381,7 +377,7 @@ impl ChannelInitiator {
         if state.decisions.stopped().contains(&channel) {
             let (mode, status) = (StopMode::Force, StopStatus::Stopped);
             drop(inputs.send(ReceiverInput::StopRequested { mode, status }));
-        } else if self.saved.is_closed() {
+        } else if self.saved.is_shutting_down() {
             let (mode, status) = (StopMode::Force, StopStatus::Inactive);
             drop(inputs.send(ReceiverInput::StopRequested { mode, status }));
         }

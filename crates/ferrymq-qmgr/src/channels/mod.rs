@@ -51,6 +51,10 @@ pub(crate) use wire::{
     Assembler, FRAME_BYTES_MAX, close_to_wire, receiver_to_wire, sender_to_wire,
 };
 
+const fn is_idle(state: ChannelState) -> bool {
+    matches!(state, ChannelState::Inactive | ChannelState::Stopped)
+}
+
 /// What is known of a channel's connection beside what its machine knows.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ConnectionStatus {

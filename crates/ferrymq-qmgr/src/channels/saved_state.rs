@@ -16,7 +16,7 @@ use tokio::sync::Notify;
 use tracing::info;
 
 use crate::channels::fast_counts::{FastCounts, warn_of_doubt};
-use crate::channels::{Shown, Status as _};
+use crate::channels::{Shown, Status as _, is_idle};
 use crate::engine_thread::handle::Connection;
 pub(crate) use record::SYNC_QUEUE;
 use record::{Count, Record, Sent};
@@ -47,14 +47,7 @@ pub(super) struct SavedState {
     /// `None` after a write that failed.
     stored: tokio::sync::Mutex<Option<Record>>,
     changed: Notify,
-    is_closed: AtomicBool,
-}
-
-fn has_ended(sender: &Shown<SenderMca>) -> bool {
-    matches!(
-        sender.state(),
-        ChannelState::Inactive | ChannelState::Stopped
-    )
+    is_shutting_down: AtomicBool,
 }
 
 impl SavedState {
@@ -89,7 +82,7 @@ impl SavedState {
                 inherited,
             }),
             changed: Notify::new(),
-            is_closed: AtomicBool::new(false),
+            is_shutting_down: AtomicBool::new(false),
         }
     }
 
@@ -183,13 +176,13 @@ impl SavedState {
     }
 
     /// Whether the counts are final, so that no conversation may begin.
-    pub(super) fn is_closed(&self) -> bool {
-        self.is_closed.load(Ordering::SeqCst)
+    pub(super) fn is_shutting_down(&self) -> bool {
+        self.is_shutting_down.load(Ordering::SeqCst)
     }
 
     /// Saves the counts, after all channels were told to end.
-    pub(super) async fn close(&self, limit: Duration) {
-        self.is_closed.store(true, Ordering::SeqCst);
+    pub(super) async fn shut_down(&self, limit: Duration) {
+        self.is_shutting_down.store(true, Ordering::SeqCst);
         let ended = async {
             while !self.have_all_ended() {
                 tokio::time::sleep(END_POLL_INTERVAL).await;
@@ -205,7 +198,12 @@ impl SavedState {
     }
 
     fn have_all_ended(&self) -> bool {
-        self.receivers.are_final() && self.senders().machines.values().all(|it| has_ended(it))
+        self.receivers.are_final()
+            && self
+                .senders()
+                .machines
+                .values()
+                .all(|it| is_idle(it.state()))
     }
 
     fn report(&self, cause: &dyn std::fmt::Display) {
@@ -228,7 +226,7 @@ impl SavedState {
     }
 
     fn current(&self) -> Record {
-        let (mut record, is_closed) = (Record::default(), self.is_closed());
+        let (mut record, is_shutting_down) = (Record::default(), self.is_shutting_down());
         let mut senders = self.senders();
         // Read under the lock, so that they include every sender that was closed.
         let objects = self.connection.queue_manager().objects();
@@ -244,7 +242,7 @@ impl SavedState {
                     .stops
                     .extend(sender.get().stop().map(|stop| (name.to_string(), stop)));
             }
-            let sent = if is_closed && has_ended(sender) {
+            let sent = if is_shutting_down && is_idle(sender.state()) {
                 let (count, messages) =
                     sender.with(|it| (Count::of(it.fast_count()), it.unconfirmed_fast()));
                 (messages > 0).then_some(Sent::Unconfirmed { count, messages })
@@ -258,7 +256,7 @@ impl SavedState {
                 .extend(sent.map(|sent| (name.to_string(), sent)));
         }
         drop(senders);
-        if is_closed {
+        if is_shutting_down {
             for ((channel, sender), count) in self.receivers.final_counts() {
                 if count.received > 0 && objects.has_channel(&channel) {
                     let counts = record.receivers.entry(channel.to_string()).or_default();

@@ -189,13 +189,13 @@ fn too_old_to_close(name: &QueueManagerName, channel: &str) -> Answer {
 type Silent = BTreeMap<QueueManagerName, Arc<tokio::sync::Mutex<bool>>>;
 
 /// What all objects of a command or plan have in common.
-pub(super) struct Shared {
+pub(super) struct ChangeContext {
     holder: Holder,
     /// The members that have not answered, and whether a later attempt to reopen has failed too.
     silent: Mutex<Silent>,
 }
 
-impl Shared {
+impl ChangeContext {
     pub(super) fn new() -> Arc<Self> {
         Arc::new(Self {
             holder: closed_objects::new_holder(),
@@ -215,7 +215,7 @@ pub(super) struct Others {
     names: Vec<QueueManagerName>,
     object: String,
     who: String,
-    shared: Arc<Shared>,
+    change: Arc<ChangeContext>,
     reopening: ChangeStep,
     /// Of the definitions that each needs for a step.
     index: u64,
@@ -223,11 +223,11 @@ pub(super) struct Others {
 
 impl Others {
     pub(super) fn holder(&self) -> Holder {
-        self.shared.holder
+        self.change.holder
     }
 
-    pub(super) fn in_plan(self, shared: Arc<Shared>) -> Self {
-        Self { shared, ..self }
+    pub(super) fn in_plan(self, change: Arc<ChangeContext>) -> Self {
+        Self { change, ..self }
     }
 
     pub(super) fn names(&self) -> &[QueueManagerName] {
@@ -285,7 +285,7 @@ impl Others {
     pub(super) async fn reopen(&self, index: u64) {
         let mut steps = Vec::new();
         for name in &self.names {
-            let Some(is_given_up) = self.shared.silent().get(name).cloned() else {
+            let Some(is_given_up) = self.change.silent().get(name).cloned() else {
                 steps.push(self.run_on(name, index, self.reopening));
                 continue;
             };
@@ -337,7 +337,7 @@ impl Others {
         let answer = timeout(STEP_TIMEOUT, Box::pin(run)).await.ok().flatten();
         let answer = answer.unwrap_or(Err(ReasonCode::Q_MGR_NOT_AVAILABLE));
         if answer == Err(ReasonCode::Q_MGR_NOT_AVAILABLE) {
-            self.shared.silent().entry(name.clone()).or_default();
+            self.change.silent().entry(name.clone()).or_default();
         }
         answer
     }
@@ -364,7 +364,7 @@ impl Executor<'_> {
             names,
             object: object.to_owned(),
             who: self.who.to_owned(),
-            shared: Shared::new(),
+            change: ChangeContext::new(),
             reopening: if matches!(
                 action.key(),
                 Some(DefinitionKey::Object(ObjectClass::Channel, _))

@@ -18,7 +18,7 @@ use super::late::{LateCheck, LateChecks};
 use super::{Failure, PlanCall, Refusals};
 use crate::commands::defined_subscriptions::{Prepared, Wanted};
 use crate::commands::in_use::{self, Resting};
-use crate::commands::members::Shared;
+use crate::commands::members::ChangeContext;
 use crate::commands::topics::SUBSCRIPTION;
 use crate::commands::{
     Executor, attempts, dead_letters, managed_queues, not_proposed, rights, topics,
@@ -141,7 +141,7 @@ pub(super) async fn run(
         seen,
         dry_run: is_dry_run.then_some(u64::from_be_bytes(number)),
         entry: PlanWriter::new()?,
-        shared: Shared::new(),
+        change: ChangeContext::new(),
         needs: Needs::default(),
         subscriptions: Default::default(),
     };
@@ -210,7 +210,7 @@ struct Check<'a> {
     /// The random number of a dry run.
     dry_run: Option<u64>,
     entry: PlanWriter,
-    shared: Arc<Shared>,
+    change: Arc<ChangeContext>,
     needs: Needs,
     /// Those that the plan defines or alters, and the positions of their commands.
     subscriptions: (Vec<Wanted>, Vec<usize>),
@@ -335,7 +335,7 @@ impl Check<'_> {
         let others = |name: &str| {
             executor
                 .others(definitions, action, name)
-                .in_plan(self.shared.clone())
+                .in_plan(self.change.clone())
         };
         let mut later = |check| {
             self.needs.late.add(position, check);
