@@ -544,11 +544,12 @@ impl Metadata {
     pub async fn shutdown(&self) {
         self.inner.stopping.cancel();
         self.inner.shortage.stop();
+        // First, because they would report a stopped Raft or a closed file as a failure.
+        self.inner.tasks.lock().await.shutdown().await;
         if let Err(error) = self.inner.raft.shutdown().await {
             tracing::error!(%error, "Raft did not stop cleanly");
         }
         self.inner.log.lock().await.stop().await;
-        self.inner.tasks.lock().await.shutdown().await;
         if let Some(closed) = self.inner.closed.lock().await.take()
             && timeout(CLOSE_TIMEOUT, closed).await.is_err()
         {
@@ -714,5 +715,35 @@ impl Opened {
             voter,
             divergence,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::node::Node;
+
+    /// Reports, when its task ends, whether Raft still runs.
+    struct Witness(Metadata, std::sync::mpsc::Sender<Option<String>>);
+
+    impl Drop for Witness {
+        fn drop(&mut self) {
+            self.1.send(self.0.status().stopped).unwrap();
+        }
+    }
+
+    #[tokio::test]
+    async fn regression_background_tasks_end_before_raft_and_its_log() {
+        let node = Node::new();
+        let metadata = node.open().await;
+        let (report, reported) = std::sync::mpsc::channel();
+        let witness = Witness(metadata.clone(), report);
+        metadata.inner.tasks.lock().await.spawn(async move {
+            let _witness = witness;
+            std::future::pending::<()>().await;
+        });
+        metadata.shutdown().await;
+        assert_eq!(reported.try_recv(), Ok(None));
+        assert!(metadata.status().stopped.is_some());
     }
 }

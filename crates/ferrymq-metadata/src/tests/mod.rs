@@ -5,7 +5,7 @@ mod follower;
 mod full_log;
 mod identity;
 mod log;
-mod node;
+pub(crate) mod node;
 mod plan;
 mod preconditions;
 mod state;

@@ -11,7 +11,7 @@ use crate::error::{InitializeError, OpenError, ProposeError};
 use crate::handle::Metadata;
 use crate::status::Role;
 
-pub(super) struct Node {
+pub(crate) struct Node {
     pub(super) disk: MemoryDisk,
     pub(super) log: MemoryOptions,
     rows: MemoryState,
@@ -19,7 +19,7 @@ pub(super) struct Node {
 }
 
 impl Node {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self {
             disk: MemoryDisk::new(),
             log: MemoryOptions::default(),
@@ -32,7 +32,7 @@ impl Node {
         self.directory.path()
     }
 
-    pub(super) async fn open(&self) -> Metadata {
+    pub(crate) async fn open(&self) -> Metadata {
         self.try_open(config(self.path())).await.unwrap()
     }
 
