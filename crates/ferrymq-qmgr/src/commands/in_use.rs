@@ -156,7 +156,8 @@ impl Executor<'_> {
         }
         let here = members::check_unused(self.local, channel).await;
         here.map_err(|reason| self.refusal_to_delete(channel, reason))?;
-        others.run(ChangeStep::CheckUnused, None).await
+        let is_sender = Closable::sender(&self.objects(), channel).is_some();
+        others.run(members::deletion_check(is_sender), None).await
     }
 
     fn refusal_to_delete(&self, channel: &str, reason: ReasonCode) -> Answer {

@@ -61,7 +61,9 @@ pub(crate) async fn run_step(
         {
             return Err(ReasonCode::NODES_TOO_OLD);
         }
-        ChangeStep::CheckUnused => return check_unused(&local, &request.object).await,
+        ChangeStep::CheckUnused | ChangeStep::CheckSender => {
+            return check_unused(&local, &request.object).await;
+        }
         ChangeStep::CheckResolved => return check_resolved(&local, &request.object).await,
         ChangeStep::Reopen => {
             return closed
@@ -186,6 +188,30 @@ fn too_old_to_close(name: &QueueManagerName, channel: &str) -> Answer {
     Answer::message(&message, ReasonCode::NODES_TOO_OLD)
 }
 
+fn refusal_of_step(
+    name: &QueueManagerName,
+    object: &str,
+    step: ChangeStep,
+    reason: ReasonCode,
+) -> Answer {
+    let is_for_sender = matches!(step, ChangeStep::CloseSender | ChangeStep::CheckSender);
+    match reason {
+        ReasonCode::RESOURCE_PROBLEM if is_for_sender => cannot_be_closed(name, object),
+        // Release 0.2.0 does not know these steps.
+        ReasonCode::UNEXPECTED_ERROR if is_for_sender => too_old_to_close(name, object),
+        _ => refusal_by(name, object, reason),
+    }
+}
+
+/// The step that tells whether a member can delete a channel.
+pub(super) const fn deletion_check(is_sender: bool) -> ChangeStep {
+    if is_sender {
+        ChangeStep::CheckSender
+    } else {
+        ChangeStep::CheckUnused
+    }
+}
+
 type Silent = BTreeMap<QueueManagerName, Arc<tokio::sync::Mutex<bool>>>;
 
 /// What all objects of a command or plan have in common.
@@ -254,16 +280,7 @@ impl Others {
         let Some((name, reason)) = failures.next() else {
             return Ok(());
         };
-        Err(Box::new(match (step, reason) {
-            (ChangeStep::CloseSender | ChangeStep::CheckUnused, ReasonCode::RESOURCE_PROBLEM) => {
-                cannot_be_closed(name, &self.object)
-            }
-            // Release 0.2.0 does not know the step.
-            (ChangeStep::CloseSender, ReasonCode::UNEXPECTED_ERROR) => {
-                too_old_to_close(name, &self.object)
-            }
-            _ => refusal_by(name, &self.object, reason),
-        }))
+        Err(Box::new(refusal_of_step(name, &self.object, step, reason)))
     }
 
     /// Closes the object on all of them, or on none.
@@ -403,5 +420,26 @@ impl Executor<'_> {
         timeout(ARRIVAL_TIMEOUT, Box::pin(all))
             .await
             .unwrap_or_default();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Release 0.2.0 knows the steps up to 6, and answers others with 2195.
+    fn refusal_of_older_member(step: ChangeStep) -> Option<Answer> {
+        let name = QueueManagerName::new("QM2").unwrap();
+        (i32::from(step) > 6).then(|| refusal_of_step(&name, "C", step, ReasonCode::new(2195)))
+    }
+
+    #[test]
+    fn regression_an_older_member_refuses_the_check_of_a_sender_as_it_does_the_closing() {
+        for step in [deletion_check(true), ChangeStep::CloseSender] {
+            let refusal = refusal_of_older_member(step).unwrap();
+            assert_eq!(refusal.reason, ReasonCode::NODES_TOO_OLD);
+            assert!(refusal.lines[0].starts_with("FMQ8315E"), "{refusal:?}");
+        }
+        assert!(refusal_of_older_member(deletion_check(false)).is_none());
     }
 }
