@@ -431,6 +431,14 @@ async fn a_plan_that_is_cut_short_changes_nothing() {
     }
 }
 
+async fn send_plan(caller: &Caller, method: &str, command: &str) -> Result<PlanResponse, Status> {
+    let plan = PlanRequest {
+        commands: vec![command.to_owned()],
+        total: 1,
+    };
+    call(caller, &format!("/ferrymq.admin.v1.Plans/{method}"), plan).await
+}
+
 #[tokio::test]
 async fn a_dry_run_warns_exactly_if_its_caller_may_not_apply_the_plan() {
     let nodes = one_node().await;
@@ -459,15 +467,7 @@ async fn a_dry_run_warns_exactly_if_its_caller_may_not_apply_the_plan() {
             "SET CHLAUTH(X) TYPE(BLOCKUSER) USERLIST('x') ACTION(REPLACE)",
             "SET AUTHREC PROFILE(Q) OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET)",
         ] {
-            let send = async |method: &str| {
-                let plan = PlanRequest {
-                    commands: vec![command.to_owned()],
-                    total: 1,
-                };
-                call::<PlanResponse>(&reader, &format!("/ferrymq.admin.v1.Plans/{method}"), plan)
-                    .await
-                    .unwrap()
-            };
+            let send = async |method| send_plan(&reader, method, command).await.unwrap();
             let warnings = send("CheckPlan").await.remarks;
             let is_applied = send("ApplyPlan").await.refusals.is_empty();
             assert_eq!(warnings.is_empty(), is_applied, "{command} after {grant}");
@@ -475,6 +475,43 @@ async fn a_dry_run_warns_exactly_if_its_caller_may_not_apply_the_plan() {
         }
     }
     assert!((5..20).contains(&applied), "{applied}");
+}
+
+#[tokio::test]
+async fn regression_a_dry_run_warns_if_the_channel_maps_or_refuses_its_caller() {
+    let nodes = one_node().await;
+    add_user(&nodes, "reader --role read-only");
+    nodes.expect_logged(&["AMQ9558E"]);
+    let grants = "SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('reader','clerk') AUTHADD(CONNECT,DSP,CHG)";
+    run(&nodes, 1, grants).await;
+    let mapping = "SET CHLAUTH(APP) TYPE(USERMAP) CLNTUSER('reader')";
+    for (change, is_allowed) in [
+        ("ALTER CHANNEL(APP) CHLTYPE(SVRCONN) MCAUSER('clerk')", true),
+        ("ALTER AUTHINFO(PW) AUTHTYPE(IDPWOS) ADOPTCTX(NO)", false),
+        ("ALTER AUTHINFO(PW) AUTHTYPE(IDPWOS) ADOPTCTX(YES)", true),
+        (&format!("{mapping} MCAUSER('clerk')"), false),
+        (
+            &format!("{mapping} MCAUSER('unknown') ACTION(REPLACE)"),
+            false,
+        ),
+        (&format!("{mapping} ACTION(REMOVE)"), true),
+        ("STOP CHANNEL(APP)", false),
+    ] {
+        run(&nodes, 1, change).await;
+        let reader = Caller::connect(&nodes, 1, None)
+            .await
+            .with_password("reader", PASSWORD);
+        let send = async |method| send_plan(&reader, method, "ALTER QMGR DESCR('x')").await;
+        let warnings = send("CheckPlan").await.expect(change).remarks;
+        let is_applied = send("ApplyPlan")
+            .await
+            .is_ok_and(|it| it.refusals.is_empty());
+        assert_eq!(
+            (warnings.is_empty(), is_applied),
+            (is_allowed, is_allowed),
+            "{change}"
+        );
+    }
 }
 
 #[tokio::test]

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use ferrymq_authority::{User, grants, records_decide};
+use ferrymq_authority::{User, grants};
 use ferrymq_engine::Failure;
 use ferrymq_mqsc::{Answer, DisplayNoun, RightsQuery, Statement};
 use ferrymq_objects::{
@@ -31,25 +31,28 @@ pub(super) fn check(
     handle: &QueueManagerHandle,
     statement: &Statement,
 ) -> Result<(), Failure> {
-    let objects = handle.objects();
-    let mut needs = vec![of_queue_manager(Authority::Display)];
-    needs.extend(needed(statement, &objects));
-    needs.iter().try_for_each(|(object, name, authority)| {
-        asker.may(handle, Attempt::Command, (*object, name), &[*authority])
+    all_needed(statement, handle).try_for_each(|(object, name, authority)| {
+        asker.may(handle, Attempt::Command, (object, &name), &[authority])
     })
 }
 
-/// Whether authority records allow a change to a user whose role lets them display. Unlike [`check`], it reports no refusal.
-pub(crate) fn allows_change(objects: &QueueManager, user: &User, statement: &Statement) -> bool {
-    let allows = |(object, name, authority): Need| {
-        authority == Authority::Display
-            || ferrymq_authority::rights(objects, user, object, &name).contains(&authority)
-    };
-    records_decide(objects)
-        && !statement
-            .action()
-            .is_some_and(|it| it.sets_uniform_cluster())
-        && needed(statement, objects).into_iter().all(allows)
+/// Whether authority records allow a change. Unlike [`check`], it reports no refusal.
+pub(crate) fn allows_change(
+    asker: &Asker,
+    handle: &QueueManagerHandle,
+    statement: &Statement,
+) -> bool {
+    let allows =
+        |(object, name, authority)| asker.check(handle, &[(object, name)], &[authority]).is_ok();
+    !statement
+        .action()
+        .is_some_and(|it| it.sets_uniform_cluster())
+        && all_needed(statement, handle).all(allows)
+}
+
+fn all_needed(statement: &Statement, handle: &QueueManagerHandle) -> impl Iterator<Item = Need> {
+    core::iter::once(of_queue_manager(Authority::Display))
+        .chain(needed(statement, &handle.objects()))
 }
 
 fn of_queue_manager(authority: Authority) -> Need {

@@ -12,7 +12,6 @@ use crate::commands::plan::{Failure, PlanCall};
 use crate::error::call_error_with;
 use crate::schema::admin::v1 as pb;
 use crate::schema::admin::v1::plans_client::PlansClient;
-use crate::security;
 use crate::services::admin::mqsc::Runner;
 use crate::services::admin::{AdminService, Place, passed_on, run_response};
 use crate::services::server_trait::{apply, grpc_service};
@@ -132,20 +131,28 @@ impl PlansService {
             return Ok(None);
         }
         let (server, plan) = (&self.0.server, request.get_ref());
-        let (principal, _) =
-            security::identify(server.security(), request).map_err(|error| error.to_status())?;
         // Authority records decide only on the queue manager's own node.
         let handle = server.replication().queue_manager(&plan.queue_manager).ok();
-        let (objects, user) = (handle.map(|it| it.objects()), principal.to_user());
+        let connected = handle
+            .as_ref()
+            .map(|it| self.0.connect_for_records(request, it));
+        let connected = match connected.transpose() {
+            Ok(connected) => handle.zip(connected.flatten()),
+            Err(refusal) => {
+                return Ok(Some(format!(
+                    "FMQ8308W: Your run would be refused when it connects ({}). Ask an administrator to apply the file.",
+                    refusal.message()
+                )));
+            }
+        };
         for statement in plan
             .commands
             .iter()
             .filter_map(|it| ferrymq_mqsc::parse(it).ok())
         {
-            if !objects
-                .as_ref()
-                .is_some_and(|it| allows_change(it, &user, &statement))
-                && let Some(object) = statement.action().and_then(|it| it.key())
+            if !connected.as_ref().is_some_and(|(handle, (_, client))| {
+                allows_change(&client.asker, handle, &statement)
+            }) && let Some(object) = statement.action().and_then(|it| it.key())
             {
                 return Ok(Some(format!(
                     "FMQ8308W: You lack the authority to change {object}, so your run would be refused (2035). Ask an administrator to apply the file."

@@ -242,7 +242,7 @@ impl AdminService {
     }
 
     /// Connects the caller as an application, if authority records can decide its commands.
-    fn connect_for_records<T>(
+    pub(in crate::services) fn connect_for_records<T>(
         &self,
         request: &Request<T>,
         handle: &QueueManagerHandle,
