@@ -44,6 +44,7 @@ use crate::channels::{ChannelCommandError, Partner};
 use crate::engine_thread::handle::unexpected;
 use crate::error::RunError;
 use crate::ids;
+use crate::memory::PlanRun;
 use crate::queue_managers::{Closable, LocalQueueManager};
 use crate::replication::placement;
 use crate::security::{MONITOR_USER, is_display};
@@ -388,7 +389,7 @@ impl Executor<'_> {
         &self,
         definitions: &Definitions,
         action: &Action,
-        dry_run: Option<u64>,
+        plan: Option<PlanRun>,
     ) -> Option<Answer> {
         if let Some(nodes) = action.replicas()
             && let Err(why) =
@@ -407,7 +408,7 @@ impl Executor<'_> {
         if joins && let Some(answer) = Box::pin(self.refusal_to_leave(action)).await {
             return Some(answer);
         }
-        Box::pin(self.refusal_of_order_key(definitions, action, dry_run)).await
+        Box::pin(self.refusal_of_order_key(definitions, action, plan)).await
     }
 
     async fn define_or_alter(&self, action: Action, attempt: &Attempt) -> Answer {

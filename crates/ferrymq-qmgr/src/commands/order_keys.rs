@@ -11,7 +11,7 @@ use ferrymq_types::{QueueName, ReasonCode};
 
 use super::Executor;
 use crate::engine_thread::handle::{QueueManagerHandle, unexpected};
-use crate::memory::Memory;
+use crate::memory::{Memory, PlanRun};
 use crate::replication::MemberCall;
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -20,9 +20,8 @@ pub(crate) struct ReserveKeyIndex {
     queue: String,
     #[prost(bool, tag = "2")]
     has_one_key: bool,
-    /// The random number of a dry run.
-    #[prost(uint64, optional, tag = "3")]
-    dry_run: Option<u64>,
+    #[prost(message, optional, tag = "4")]
+    plan: Option<PlanRun>,
 }
 
 impl MemberCall for ReserveKeyIndex {
@@ -50,7 +49,7 @@ impl ReserveKeyIndex {
             depth
         };
         let reserved =
-            memory.reserve_key_index((handle.name().clone(), queue), depth, keys, self.dry_run);
+            memory.reserve_key_index((handle.name().clone(), queue), depth, keys, self.plan);
         Ok(reserved.err().unwrap_or_default())
     }
 }
@@ -96,7 +95,7 @@ impl Executor<'_> {
         &self,
         definitions: &Definitions,
         action: &Action,
-        dry_run: Option<u64>,
+        plan: Option<PlanRun>,
     ) -> Option<Answer> {
         let objects = self.objects();
         let (queue, key) = new_key(&objects, action)?;
@@ -112,7 +111,7 @@ impl Executor<'_> {
         let call = ReserveKeyIndex {
             queue: queue.to_string(),
             has_one_key: key == LocalQueue::SINGLE_ORDER_KEY,
-            dry_run,
+            plan,
         };
         let answers = self
             .server

@@ -15,10 +15,29 @@ const KEY_BYTES: u64 = 280;
 /// A generous time to read the key of one message. Once all are read, the index is part of the measured use.
 const SCAN_MICROS: u64 = 20;
 
+/// How long an expired reservation still counts for its own plan.
+const PLAN_CHECK_MAX: Duration = Duration::from_secs(600);
+
 type Place = (QueueManagerName, QueueName);
 
-/// The number of the dry run that asks, if it is one, and the queue.
-type Claim = (Option<u64>, Place);
+/// One check of a plan. All its indexes start to grow together, however far apart they were checked.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, prost::Message)]
+pub(crate) struct PlanRun {
+    /// Random.
+    #[prost(fixed64, tag = "1")]
+    number: u64,
+    #[prost(bool, tag = "2")]
+    is_dry_run: bool,
+}
+
+impl PlanRun {
+    pub(crate) const fn new(number: u64, is_dry_run: bool) -> Self {
+        Self { number, is_dry_run }
+    }
+}
+
+/// The plan that asks, unless a single command does, and the queue.
+type Claim = (Option<PlanRun>, Place);
 
 /// The bytes of the indexes that may still be growing, and until when.
 #[derive(Debug, Default)]
@@ -28,23 +47,25 @@ impl KeyIndexes {
     /// Fails with the part of `free` that other queues have left.
     fn reserve(
         &self,
-        (dry_run, place): Claim,
+        (plan, place): Claim,
         (bytes, until): (u64, Instant),
         free: u64,
         now: Instant,
     ) -> Result<(), u64> {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        all.retain(|_, (_, until)| now < *until);
-        let counted = all
-            .iter()
-            .filter(|((run, other), _)| *other != place && (run.is_none() || *run == dry_run));
+        all.retain(|_, (_, until)| now < *until + PLAN_CHECK_MAX);
+        let counted = all.iter().filter(|((run, other), (_, until))| {
+            let is_same_plan = run.is_some() && *run == plan;
+            let may_be_growing = now < *until && !run.is_some_and(|it| it.is_dry_run);
+            *other != place && (is_same_plan || may_be_growing)
+        });
         let others = BTreeMap::from_iter(counted.map(|((_, other), (bytes, _))| (other, *bytes)));
         let free = free.saturating_sub(others.values().sum());
         if bytes > free {
             return Err(free);
         }
         if now < until {
-            all.insert((dry_run, place), (bytes, until));
+            all.insert((plan, place), (bytes, until));
         }
         Ok(())
     }
@@ -57,12 +78,12 @@ impl Memory {
         place: Place,
         messages: u64,
         keys: u64,
-        dry_run: Option<u64>,
+        plan: Option<PlanRun>,
     ) -> Result<(), String> {
         let (bytes, now) = (messages * MESSAGE_BYTES + keys * KEY_BYTES, Instant::now());
         let until = now + Duration::from_micros(messages * SCAN_MICROS);
         let free = (self.limit / 100 * REFUSE_PERCENT).saturating_sub(self.used());
-        self.key_indexes.reserve((dry_run, place), (bytes, until), free, now).map_err(|free| {
+        self.key_indexes.reserve((plan, place), (bytes, until), free, now).map_err(|free| {
             let (needed, free) = (bytes.div_ceil(MIB), free / MIB);
             format!("at depth {messages} its index needs up to {needed} MiB, and {free} MiB are free")
         })
@@ -73,18 +94,20 @@ impl Memory {
 mod tests {
     use super::*;
 
+    fn place(queue: &str) -> Place {
+        (
+            QueueManagerName::new("QM1").unwrap(),
+            QueueName::new(queue).unwrap(),
+        )
+    }
+
     #[test]
     fn indexes_that_grow_together_share_the_free_memory() {
         let (indexes, start) = (KeyIndexes::default(), Instant::now());
         let end = start + Duration::from_secs(1);
-        let reserve_for = |dry_run, queue: &str, now| {
-            let place = (
-                QueueManagerName::new("QM1").unwrap(),
-                QueueName::new(queue).unwrap(),
-            );
-            indexes.reserve((dry_run, place), (60, end), 100, now)
-        };
-        for dry_run in [Some(1), Some(2)] {
+        let reserve_for =
+            |plan, queue: &str, now| indexes.reserve((plan, place(queue)), (60, end), 100, now);
+        for dry_run in [1, 2].map(|number| Some(PlanRun::new(number, true))) {
             assert_eq!(reserve_for(dry_run, "B", start), Ok(()));
             assert_eq!(reserve_for(dry_run, "A", start), Err(40));
         }
@@ -93,5 +116,21 @@ mod tests {
         assert_eq!(reserve("A", start), Ok(()));
         assert_eq!(reserve("B", start), Err(40));
         assert_eq!(reserve("B", end), Ok(()));
+    }
+
+    #[test]
+    fn regression_a_slow_plan_adds_up_its_indexes() {
+        for is_dry_run in [false, true] {
+            let (indexes, start) = (KeyIndexes::default(), Instant::now());
+            let reserve = |number, queue, second| {
+                let now = start + Duration::from_secs(second);
+                let claim = (Some(PlanRun::new(number, is_dry_run)), place(queue));
+                indexes.reserve(claim, (60, now + Duration::from_secs(1)), 100, now)
+            };
+            assert_eq!(reserve(1, "A", 0), Ok(()));
+            assert_eq!(reserve(2, "B", 0).is_ok(), is_dry_run);
+            assert_eq!(reserve(1, "B", 60), Err(40));
+            assert_eq!(reserve(3, "B", 60), Ok(()));
+        }
     }
 }

@@ -21,6 +21,7 @@ use tracing::{info, warn};
 use crate::config::NodeConfig;
 use crate::descriptors;
 
+pub(crate) use key_indexes::PlanRun;
 pub(crate) use room::{Room, put_bytes};
 pub(crate) use sizes::Sizes;
 pub(crate) use trim::trim_thread_if_asked;

@@ -24,6 +24,7 @@ use crate::commands::{
     Executor, attempts, dead_letters, managed_queues, not_proposed, rights, topics,
 };
 use crate::ids;
+use crate::memory::PlanRun;
 use crate::queue_managers::Closable;
 
 /// The leader reads all subscriptions for each. A plan with more depends on all topic objects instead.
@@ -139,7 +140,7 @@ pub(super) async fn run(
         before: own(&executor, &before).map_err(|answer| Failure::at(0, *answer))?,
         executor,
         seen,
-        dry_run: is_dry_run.then_some(u64::from_be_bytes(number)),
+        run: PlanRun::new(u64::from_be_bytes(number), is_dry_run),
         entry: PlanWriter::new()?,
         change: ChangeContext::new(),
         needs: Needs::default(),
@@ -207,8 +208,7 @@ struct Check<'a> {
     /// With the commands that have passed so far.
     definitions: Definitions,
     seen: u64,
-    /// The random number of a dry run.
-    dry_run: Option<u64>,
+    run: PlanRun,
     entry: PlanWriter,
     change: Arc<ChangeContext>,
     needs: Needs,
@@ -251,7 +251,7 @@ impl Check<'_> {
         let objects = own(&self.executor, &self.definitions)?;
         self.check_allowed(&statement, &action, &objects)?;
         let (executor, definitions) = (&self.executor, &self.definitions);
-        refuse(Box::pin(executor.refusal_of_change(definitions, &action, self.dry_run)).await)?;
+        refuse(Box::pin(executor.refusal_of_change(definitions, &action, Some(self.run))).await)?;
         if new_queue(&action).is_some_and(|name| name.as_str() == FALLBACK_QUEUE) {
             refuse(Box::pin(executor.change_dynamic(&action)).await)?;
         }
