@@ -38,6 +38,7 @@ const WHO: &str = "autoconfig";
 ///
 /// # Errors
 /// [`RunError::Config`]: a script cannot be read and the queue manager is new, or a command failed and the configuration is strict.
+/// [`RunError::Cancelled`]: the node is stopping.
 pub(crate) async fn run(server: &Arc<CommandServer>) -> Result<(), RunError> {
     let host = server.host();
     let section = &host.config().autoconfig;
@@ -49,7 +50,7 @@ pub(crate) async fn run(server: &Arc<CommandServer>) -> Result<(), RunError> {
         // In a new cluster they say so within seconds. If one is down, what only this release has is refused, and the rest is done.
         let mut applied = host.metadata().watch();
         let newest = applied.wait_for(|a| a.definitions.command_version >= Command::VERSION);
-        drop(timeout(UPGRADE_WAIT, newest).await);
+        drop(host.until_stopping(timeout(UPGRADE_WAIT, newest)).await?);
     } else if locals.iter().all(commands::is_new) {
         // A new cluster accepts every command once its last node is ready.
         host.metadata().wait_newest_commands().await;
@@ -109,7 +110,7 @@ async fn run_on(server: &Arc<CommandServer>, local: &LocalQueueManager) -> Resul
     for (path, error) in scripts {
         let text = error.map_or_else(|| read(&path), Err);
         let report = match text {
-            Ok(text) => run_script(server, local, path, &text).await,
+            Ok(text) => run_script(server, local, path, &text).await?,
             Err(error) => ScriptReport {
                 path,
                 unreadable: Some(error.to_string()),
@@ -195,17 +196,18 @@ fn filled(command: &str, name: &QueueManagerName, inserts: &BTreeMap<String, Str
     })
 }
 
-async fn run_commands(
+/// A node that is stopping gives its queue managers no more definitions, so each further command would time out. The next start runs them.
+pub(crate) async fn run_commands(
     server: &Arc<CommandServer>,
     local: &LocalQueueManager,
     all: &[String],
-) -> Vec<Answer> {
+) -> Result<Vec<Answer>, RunError> {
     let mut answers = Vec::with_capacity(all.len());
     for some in all.chunks(PROPOSED_TOGETHER_MAX) {
         let batch = commands::run_all(server, local, some, WHO, None, commands::EVERYTHING);
-        answers.extend(Box::pin(batch).await);
+        answers.extend(server.host().until_stopping(Box::pin(batch)).await?);
     }
-    answers
+    Ok(answers)
 }
 
 async fn run_script(
@@ -213,7 +215,7 @@ async fn run_script(
     local: &LocalQueueManager,
     path: PathBuf,
     text: &str,
-) -> ScriptReport {
+) -> Result<ScriptReport, RunError> {
     let mut report = ScriptReport {
         path,
         ..ScriptReport::default()
@@ -223,7 +225,7 @@ async fn run_script(
     let script = read_script_with(text, |command| filled(command, name, inserts));
     let readable = script.iter().filter_map(ScriptCommand::runnable_text);
     let readable: Vec<String> = readable.collect();
-    let mut answers = run_commands(server, local, &readable).await.into_iter();
+    let mut answers = run_commands(server, local, &readable).await?.into_iter();
     for command in script {
         let answer = match &command.statement {
             Ok(_) => answers
@@ -246,7 +248,7 @@ async fn run_script(
             });
         }
     }
-    report
+    Ok(report)
 }
 
 #[cfg(test)]

@@ -159,11 +159,21 @@ impl Host {
         self.shutdown.is_cancelled()
     }
 
-    pub(crate) async fn pause(&self) -> Result<(), RunError> {
+    /// Drops `work` as soon as the node is stopping.
+    pub(crate) async fn until_stopping<T>(
+        &self,
+        work: impl Future<Output = T>,
+    ) -> Result<T, RunError> {
         tokio::select! {
+            biased;
             () = self.shutdown.cancelled() => Err(RunError::Cancelled),
-            () = tokio::time::sleep(Duration::from_millis(200)) => Ok(()),
+            result = work => Ok(result),
         }
+    }
+
+    pub(crate) async fn pause(&self) -> Result<(), RunError> {
+        self.until_stopping(tokio::time::sleep(Duration::from_millis(200)))
+            .await
     }
 
     /// Whether the node was removed from its cluster: its messages may leave, and none may arrive.

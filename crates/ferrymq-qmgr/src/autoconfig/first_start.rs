@@ -178,7 +178,7 @@ async fn apply(
         let mut deferred = Vec::new();
         for (step, answer) in steps
             .iter()
-            .zip(run_commands(server, local, &commands).await)
+            .zip(run_commands(server, local, &commands).await?)
         {
             match answer.reason {
                 _ if answer.is_done() => {}
@@ -197,10 +197,10 @@ async fn apply(
 }
 
 async fn pause(server: &CommandServer) -> Result<(), RunError> {
-    tokio::select! {
-        () = server.host().cancelled() => Err(RunError::Cancelled),
-        () = tokio::time::sleep(RETRY_INTERVAL) => Ok(()),
-    }
+    server
+        .host()
+        .until_stopping(tokio::time::sleep(RETRY_INTERVAL))
+        .await
 }
 
 fn failed(origin: impl core::fmt::Display, cause: impl core::fmt::Display) -> RunError {

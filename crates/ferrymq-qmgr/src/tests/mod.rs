@@ -1,6 +1,7 @@
 //! Tests of the application API: a real engine and store in this process, and no listener.
 
 mod application;
+mod autoconfig;
 mod browse_pages;
 mod closed_queues;
 mod closed_senders;
