@@ -20,7 +20,7 @@ pub(crate) struct ReserveKeyIndex {
     queue: String,
     #[prost(bool, tag = "2")]
     has_one_key: bool,
-    #[prost(message, optional, tag = "4")]
+    #[prost(message, optional, tag = "3")]
     plan: Option<PlanRun>,
 }
 

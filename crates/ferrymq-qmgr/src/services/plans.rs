@@ -2,6 +2,7 @@
 
 use ferrymq_authority::Permission;
 use ferrymq_objects::{Command, OperatorMessage};
+use ferrymq_proto::status::CallError;
 use prost::Message as _;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
@@ -140,8 +141,8 @@ impl PlansService {
             Ok(connected) => handle.zip(connected.flatten()),
             Err(refusal) => {
                 return Ok(Some(format!(
-                    "FMQ8308W: Your run would be refused when it connects ({}). Ask an administrator to apply the file.",
-                    refusal.message()
+                    "FMQ8308W: Your run could not connect ({}). The node's log names the channel and the cause. Use another channel, or ask an administrator to apply the file.",
+                    CallError::from_status(&refusal).reason.get()
                 )));
             }
         };
@@ -155,7 +156,7 @@ impl PlansService {
             }) && let Some(object) = statement.action().and_then(|it| it.key())
             {
                 return Ok(Some(format!(
-                    "FMQ8308W: You lack the authority to change {object}, so your run would be refused (2035). Ask an administrator to apply the file."
+                    "FMQ8308W: On this connection you lack the authority to change {object}, so your run would be refused (2035). Ask an administrator to apply the file."
                 )));
             }
             tokio::task::yield_now().await;

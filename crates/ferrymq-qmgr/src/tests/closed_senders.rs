@@ -231,13 +231,19 @@ async fn regression_a_member_that_closes_no_sender_may_not_delete_one() {
     let rig = Rig::uniform(&definition).await;
     let name = QueueManagerName::new("QM1").unwrap();
     // Release 0.2.0 sends no holder.
-    for (channel, holder, wanted) in [
-        ("C", 0, Err(ReasonCode::NODES_TOO_OLD)),
-        ("C", 7, Ok(())),
-        ("ALICE", 0, Ok(())),
+    for (step, channel, holder, wanted) in [
+        (
+            ChangeStep::CheckUnused,
+            "C",
+            0,
+            Err(ReasonCode::NODES_TOO_OLD),
+        ),
+        (ChangeStep::CheckUnused, "C", 7, Ok(())),
+        (ChangeStep::CheckSender, "C", 7, Ok(())),
+        (ChangeStep::CheckUnused, "ALICE", 0, Ok(())),
     ] {
         let request = PrepareChangeRequest {
-            step: ChangeStep::CheckUnused.into(),
+            step: step.into(),
             object: channel.to_owned(),
             holder,
             ..PrepareChangeRequest::default()

@@ -282,7 +282,10 @@ fn unanswered(invocation: &Invocation, error: ClientError) -> Failure {
     let reason = error.reason();
     let is_refused = matches!(
         reason,
-        ReasonCode::NOT_AUTHORIZED | ReasonCode::NO_QUORUM | ReasonCode::LIMIT_EXCEEDED
+        ReasonCode::NOT_AUTHORIZED
+            | ReasonCode::CHANNEL_NOT_AVAILABLE
+            | ReasonCode::NO_QUORUM
+            | ReasonCode::LIMIT_EXCEEDED
     );
     let result = if is_refused {
         "nothing was changed"
