@@ -242,8 +242,8 @@ impl QueueManagers {
                 .set_objects(objects.clone(), applied.index)
                 .await
             {
-                // The next active replica starts with them.
-                if local.handle.is_replicated() {
+                // The next active replica, or the node's next run, starts with them.
+                if local.handle.is_replicated() || self.host.is_stopping() {
                     continue;
                 }
                 error!(

@@ -159,6 +159,8 @@ pub(super) fn log_reopening(
         (Closable::Queue(queue), Ok(())) => {
             info!(id = "FMQ9045I", %qmgr, %queue, "a deletion that was interrupted left the queue in service");
         }
+        // The next start reopens it.
+        (Closable::Queue(_), Err(ReasonCode::STOPPING)) => {}
         (Closable::Queue(queue), Err(reason)) => {
             warn!(id = "FMQ9046W", %qmgr, %queue, "the queue stays closed: {reason}");
         }
