@@ -123,7 +123,7 @@ fn definitions_are_completed_when_the_last_node_starts_and_never_applied_again()
 #[test]
 fn a_failed_first_start_continues_after_the_script_is_fixed() {
     let script = r"
-        ferrymq init c --port $port >/dev/null
+        ferrymq init c --port $port $options >/dev/null
         printf 'DEFINE QLOCAL(ONCE)\nALTER QLOCAL(LATE) MAXDEPTH(1)\n' >>c/node1/objects.mqsc
         ferrymq serve --config c/node1/ferrymq.toml 2>&1 | grep 'objects.mqsc: line .*LATE'
         sed -i 's/ALTER QLOCAL(LATE)/DEFINE QLOCAL(LATE)/' c/node1/objects.mqsc
@@ -131,7 +131,29 @@ fn a_failed_first_start_continues_after_the_script_is_fixed() {
         . c/app.env
         ferrymq put LATE arrived && ferrymq get LATE
     ";
-    assert!(shell::run(&Home::new(), script).ends_with("arrived"));
+    for options in ["", "--uniform"] {
+        let script = format!("options={options}\n{script}");
+        assert!(shell::run(&Home::new(), &script).ends_with("arrived"));
+    }
+}
+
+#[test]
+fn a_repeated_first_start_keeps_the_definitions_of_other_members_and_warns() {
+    let script = r#"
+        ferrymq init c --uniform --port $port >/dev/null
+        sed -i 's/^qmgrs = .*/qmgrs = ["QM1", "QM2"]/' c/node1/ferrymq.toml
+        serve() { ferrymq serve --config c/node1/ferrymq.toml >$1 2>&1 & eventually "grep FMQ9043I $1"; }
+        . c/admin.env
+        serve first.log
+        [ $(grep -c FMQ9103W first.log) = 0 ]
+        ferrymq mqsc QM2 -q -e 'ALTER QLOCAL(ORDERS) MAXDEPTH(7)'
+        kill $!; wait $!
+        echo '"started"' >c/node1/data/first-start.QM1.json
+        serve second.log
+        grep FMQ9103W second.log
+        ferrymq mqsc QM1 -e 'DISPLAY QLOCAL(ORDERS) MAXDEPTH'
+    "#;
+    assert_has(&shell::run(&Home::new(), script), "MAXDEPTH(7)");
 }
 
 #[test]

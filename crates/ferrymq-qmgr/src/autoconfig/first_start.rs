@@ -12,7 +12,7 @@ use std::time::Duration;
 use ferrymq_journal::{Writers, replace_file, sync_parent};
 use ferrymq_mqsc::read_script_with;
 use ferrymq_objects::{Action, Command, UNICLUS};
-use ferrymq_types::{ClusterName, ReasonCode, mqrccf};
+use ferrymq_types::{ClusterName, QueueManagerName, ReasonCode, mqrccf};
 use serde::{Deserialize, Serialize};
 use tracing::{error, info, warn};
 
@@ -54,8 +54,8 @@ impl Step {
     }
 }
 
-/// Whether the scripts join a uniform cluster that has members. Its shared definitions may have been changed since the scripts were written.
-fn joins_existing_cluster(server: &CommandServer, steps: &[Step]) -> bool {
+/// Whether the scripts join a uniform cluster that has other members. Its shared definitions may have been changed since the scripts were written.
+fn joins_existing_cluster(server: &CommandServer, name: &QueueManagerName, steps: &[Step]) -> bool {
     let cluster = steps.iter().find_map(|step| match step.action()? {
         Action::AlterQueueManager { attributes } => {
             ClusterName::new(attributes.get(UNICLUS)?.as_str()?).ok()
@@ -67,7 +67,9 @@ fn joins_existing_cluster(server: &CommandServer, steps: &[Step]) -> bool {
     };
     // The queue manager's creation has arrived, and with it all that was before.
     let definitions = server.host().metadata().definitions();
-    definitions.uniform_members(&cluster).next().is_some()
+    definitions
+        .uniform_members(&cluster)
+        .any(|member| member.attributes.name != *name)
 }
 
 fn is_for_this_member(action: &Action) -> bool {
@@ -91,7 +93,19 @@ pub(super) async fn run(
         Some(Progress::Deferred(steps)) => steps,
         earlier @ (None | Some(Progress::Started)) => {
             let mut steps = steps(server, local)?;
-            if joins_existing_cluster(server, &steps) {
+            if joins_existing_cluster(server, name, &steps) {
+                if local
+                    .handle
+                    .objects()
+                    .attributes
+                    .uniform_cluster()
+                    .is_some()
+                {
+                    warn!(
+                        id = "FMQ9103W", qmgr = %name,
+                        "an unfinished first start has already joined the uniform cluster, so its shared definitions are not repeated; find missing ones with `ferrymq config diff` on its scripts"
+                    );
+                }
                 steps.retain(|step| step.action().is_some_and(|it| is_for_this_member(&it)));
             }
             file.save(Some(&Progress::Started))?;
