@@ -38,7 +38,6 @@ const WHO: &str = "autoconfig";
 ///
 /// # Errors
 /// [`RunError::Config`]: a script cannot be read and the queue manager is new, or a command failed and the configuration is strict.
-/// [`RunError::Cancelled`]: the node is stopping.
 pub(crate) async fn run(server: &Arc<CommandServer>) -> Result<(), RunError> {
     let host = server.host();
     let section = &host.config().autoconfig;
@@ -50,7 +49,7 @@ pub(crate) async fn run(server: &Arc<CommandServer>) -> Result<(), RunError> {
         // In a new cluster they say so within seconds. If one is down, what only this release has is refused, and the rest is done.
         let mut applied = host.metadata().watch();
         let newest = applied.wait_for(|a| a.definitions.command_version >= Command::VERSION);
-        drop(host.until_stopping(timeout(UPGRADE_WAIT, newest)).await?);
+        drop(timeout(UPGRADE_WAIT, newest).await);
     } else if locals.iter().all(commands::is_new) {
         // A new cluster accepts every command once its last node is ready.
         host.metadata().wait_newest_commands().await;
@@ -110,7 +109,7 @@ async fn run_on(server: &Arc<CommandServer>, local: &LocalQueueManager) -> Resul
     for (path, error) in scripts {
         let text = error.map_or_else(|| read(&path), Err);
         let report = match text {
-            Ok(text) => run_script(server, local, path, &text).await?,
+            Ok(text) => run_script(server, local, path, &text).await,
             Err(error) => ScriptReport {
                 path,
                 unreadable: Some(error.to_string()),
@@ -196,18 +195,17 @@ fn filled(command: &str, name: &QueueManagerName, inserts: &BTreeMap<String, Str
     })
 }
 
-/// A node that is stopping gives its queue managers no more definitions, so each further command would time out. The next start runs them.
-pub(crate) async fn run_commands(
+async fn run_commands(
     server: &Arc<CommandServer>,
     local: &LocalQueueManager,
     all: &[String],
-) -> Result<Vec<Answer>, RunError> {
+) -> Vec<Answer> {
     let mut answers = Vec::with_capacity(all.len());
     for some in all.chunks(PROPOSED_TOGETHER_MAX) {
         let batch = commands::run_all(server, local, some, WHO, None, commands::EVERYTHING);
-        answers.extend(server.host().until_stopping(Box::pin(batch)).await?);
+        answers.extend(Box::pin(batch).await);
     }
-    Ok(answers)
+    answers
 }
 
 async fn run_script(
@@ -215,7 +213,7 @@ async fn run_script(
     local: &LocalQueueManager,
     path: PathBuf,
     text: &str,
-) -> Result<ScriptReport, RunError> {
+) -> ScriptReport {
     let mut report = ScriptReport {
         path,
         ..ScriptReport::default()
@@ -225,7 +223,7 @@ async fn run_script(
     let script = read_script_with(text, |command| filled(command, name, inserts));
     let readable = script.iter().filter_map(ScriptCommand::runnable_text);
     let readable: Vec<String> = readable.collect();
-    let mut answers = run_commands(server, local, &readable).await?.into_iter();
+    let mut answers = run_commands(server, local, &readable).await.into_iter();
     for command in script {
         let answer = match &command.statement {
             Ok(_) => answers
@@ -248,7 +246,7 @@ async fn run_script(
             });
         }
     }
-    Ok(report)
+    report
 }
 
 #[cfg(test)]

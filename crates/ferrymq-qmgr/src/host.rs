@@ -159,21 +159,11 @@ impl Host {
         self.shutdown.is_cancelled()
     }
 
-    /// Drops `work` as soon as the node is stopping.
-    pub(crate) async fn until_stopping<T>(
-        &self,
-        work: impl Future<Output = T>,
-    ) -> Result<T, RunError> {
-        tokio::select! {
-            biased;
-            () = self.shutdown.cancelled() => Err(RunError::Cancelled),
-            result = work => Ok(result),
-        }
-    }
-
     pub(crate) async fn pause(&self) -> Result<(), RunError> {
-        self.until_stopping(tokio::time::sleep(Duration::from_millis(200)))
-            .await
+        tokio::select! {
+            () = self.shutdown.cancelled() => Err(RunError::Cancelled),
+            () = tokio::time::sleep(Duration::from_millis(200)) => Ok(()),
+        }
     }
 
     /// Whether the node was removed from its cluster: its messages may leave, and none may arrive.

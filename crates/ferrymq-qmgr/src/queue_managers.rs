@@ -16,6 +16,7 @@ use ferrymq_objects::{Action, Clusters, Command, Definitions, QueueManager};
 use ferrymq_types::{QueueManagerName, ReasonCode};
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
+use tokio_util::sync::CancellationToken;
 use tracing::{error, info};
 
 use crate::channels::ChannelInitiator;
@@ -82,6 +83,8 @@ pub(crate) struct QueueManagers {
     local: RwLock<BTreeMap<QueueManagerName, LocalQueueManager>>,
     /// The index of the last command that every local queue manager has.
     served: watch::Sender<u64>,
+    /// Ends [`Self::follow_definitions`]. A stop during the start cancels it only after the scripts, which must not be cut short.
+    quiescing: CancellationToken,
     /// The queue managers that are down, and why. Changes with every start and failure.
     failed: watch::Sender<BTreeMap<QueueManagerName, String>>,
     /// Held while a queue manager is restarted.
@@ -95,6 +98,7 @@ impl QueueManagers {
             host,
             local: RwLock::default(),
             served: watch::Sender::new(0),
+            quiescing: CancellationToken::new(),
             failed: watch::Sender::default(),
             restarting: tokio::sync::Mutex::default(),
             closed_objects: ClosedObjects::default(),
@@ -173,7 +177,7 @@ impl QueueManagers {
                 this.serve_definitions(&current, &mut served).await;
                 this.serve_deletions(&mut deleted);
                 tokio::select! {
-                    () = this.host.cancelled() => return,
+                    () = this.quiescing.cancelled() => return,
                     changed = definitions.changed() => if changed.is_err() { return },
                     _ = restarts.changed() => {
                         served.clear();
@@ -304,6 +308,7 @@ impl QueueManagers {
 
     /// Lets queue managers quiesce, before what serves clients ends.
     pub(crate) fn quiesce(&self) {
+        self.quiescing.cancel();
         for local in self.all_local() {
             local.handle.quiesce();
         }
@@ -394,6 +399,7 @@ impl QueueManagers {
 
     /// Stops channels, then queue managers, each in good order. The node must be stopping.
     pub(crate) async fn stop(&self) {
+        self.quiescing.cancel();
         let _no_restart = self.restarting.lock().await;
         self.host.tasks().close();
         self.stop_channels().await;

@@ -93,17 +93,15 @@ pub(super) async fn run(
         Some(Progress::Deferred(steps)) => steps,
         earlier @ (None | Some(Progress::Started)) => {
             let mut steps = steps(server, local)?;
+            // Members may have joined while this node was down.
+            while earlier.is_some() && Box::pin(host.metadata().current()).await.is_err() {
+                pause(server).await?;
+            }
             if joins_existing_cluster(server, name, &steps) {
-                if local
-                    .handle
-                    .objects()
-                    .attributes
-                    .uniform_cluster()
-                    .is_some()
-                {
+                if earlier.is_some() {
                     warn!(
                         id = "FMQ9103W", qmgr = %name,
-                        "an unfinished first start has already joined the uniform cluster, so its shared definitions are not repeated; find missing ones with `ferrymq config diff` on its scripts"
+                        "the uniform cluster has other members, so this repeated first start skips its shared definitions; find missing ones with `ferrymq config diff` on its scripts"
                     );
                 }
                 steps.retain(|step| step.action().is_some_and(|it| is_for_this_member(&it)));
@@ -192,7 +190,7 @@ async fn apply(
         let mut deferred = Vec::new();
         for (step, answer) in steps
             .iter()
-            .zip(run_commands(server, local, &commands).await?)
+            .zip(run_commands(server, local, &commands).await)
         {
             match answer.reason {
                 _ if answer.is_done() => {}
@@ -211,10 +209,10 @@ async fn apply(
 }
 
 async fn pause(server: &CommandServer) -> Result<(), RunError> {
-    server
-        .host()
-        .until_stopping(tokio::time::sleep(RETRY_INTERVAL))
-        .await
+    tokio::select! {
+        () = server.host().cancelled() => Err(RunError::Cancelled),
+        () = tokio::time::sleep(RETRY_INTERVAL) => Ok(()),
+    }
 }
 
 fn failed(origin: impl core::fmt::Display, cause: impl core::fmt::Display) -> RunError {

@@ -1,22 +1,30 @@
-//! A stop does not wait for the rest of a script.
-
-use ferrymq_types::QueueName;
+//! The scripts of a node that is stopped while it starts.
 
 use super::rig::Rig;
-use crate::autoconfig::run_commands;
-use crate::error::RunError;
+use crate::commands::{EVERYTHING, run_all};
 
 #[tokio::test]
-async fn regression_a_stop_ends_a_script_at_its_current_command() {
+async fn regression_a_script_runs_to_its_end_after_a_stop_was_requested() {
     let rig = Rig::start().await;
-    let (server, host) = (rig.server(), rig.server().host());
-    let local = &server.queue_managers().all_local()[0];
-    let script = ["DELETE QLOCAL(PRIVATE)", "DEFINE QLOCAL(LATER)"].map(str::to_owned);
-    let stop = async { host.shutdown().cancel() };
-    let (result, ()) = tokio::join!(biased; run_commands(server, local, &script), stop);
-    assert!(matches!(result, Err(RunError::Cancelled)), "{result:?}");
-    let definitions = host.metadata().current().await.unwrap();
-    let own = definitions.queue_managers.get(local.handle.name()).unwrap();
-    assert!(own.queue(&QueueName::new("LATER").unwrap()).is_none());
+    let local = &rig.server().queue_managers().all_local()[0];
+    let script = [
+        "DEFINE QLOCAL(LATER)",
+        "MOVE QLOCAL(PRIVATE) TOQLOCAL(LATER)",
+        "DELETE QLOCAL(PRIVATE)",
+        "SET CHLAUTH(EVE) TYPE(BLOCKUSER) USERLIST('eve')",
+    ]
+    .map(str::to_owned);
+    rig.server().host().shutdown().cancel();
+    let answers = Box::pin(run_all(
+        rig.server(),
+        local,
+        &script,
+        "rig",
+        None,
+        EVERYTHING,
+    ))
+    .await;
+    let done = answers.iter().filter(|it| it.is_done());
+    assert_eq!(done.count(), script.len(), "{answers:?}");
     rig.stop().await;
 }
