@@ -127,7 +127,8 @@ fn a_failed_first_start_continues_after_the_script_is_fixed() {
         printf 'DEFINE QLOCAL(ONCE)\nALTER QLOCAL(LATE) MAXDEPTH(1)\n' >>c/node1/objects.mqsc
         ferrymq serve --config c/node1/ferrymq.toml 2>&1 | grep 'objects.mqsc: line .*LATE'
         sed -i 's/ALTER QLOCAL(LATE)/DEFINE QLOCAL(LATE)/' c/node1/objects.mqsc
-        ferrymq serve --config c/node1/ferrymq.toml >/dev/null &
+        ferrymq serve --config c/node1/ferrymq.toml >log 2>&1 &
+        eventually 'grep FMQ9043I log'
         . c/app.env
         ferrymq put LATE arrived && ferrymq get LATE
     ";

@@ -141,7 +141,7 @@ impl PlansService {
             Ok(connected) => handle.zip(connected.flatten()),
             Err(refusal) => {
                 return Ok(Some(format!(
-                    "FMQ8308W: Your run could not connect ({}). The node's log names the channel and the cause. Use another channel, or ask an administrator to apply the file.",
+                    "FMQ8308W: Your run would be refused when it connects ({}). The node's log names the channel and the cause. Use another channel, or ask an administrator to apply the file.",
                     CallError::from_status(&refusal).reason.get()
                 )));
             }
