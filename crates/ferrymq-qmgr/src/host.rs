@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ferrymq_metadata::gossip::Gossip;
-use ferrymq_metadata::{Metadata, ProposeError};
+use ferrymq_metadata::{Metadata, ProposeError, ReadError};
 use ferrymq_objects::QueueManager;
 use ferrymq_proto::storage_v1::{PlacementProposal, placement_proposal::Change};
 use ferrymq_tls::TlsReloader;
@@ -17,6 +17,7 @@ use ferrymq_transport::Target;
 use ferrymq_types::{QueueManagerId, QueueManagerName};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
+use tracing::info;
 
 use crate::clock::Clock;
 use crate::config::NodeConfig;
@@ -164,6 +165,18 @@ impl Host {
             () = self.shutdown.cancelled() => Err(RunError::Cancelled),
             () = tokio::time::sleep(Duration::from_millis(200)) => Ok(()),
         }
+    }
+
+    /// Waits until this node has everything that was changed before.
+    pub(crate) async fn catch_up(&self, name: &QueueManagerName) -> Result<(), RunError> {
+        while let Err(error) = self.metadata().current().await {
+            if matches!(error, ReadError::Stopped(_)) {
+                return Err(RunError::metadata(&error));
+            }
+            log_wait_for_cluster(name, &error);
+            self.pause().await?;
+        }
+        Ok(())
     }
 
     /// Whether the node was removed from its cluster: its messages may leave, and none may arrive.
@@ -389,4 +402,8 @@ impl Host {
             port: listener.port(),
         }
     }
+}
+
+pub(crate) fn log_wait_for_cluster(name: &QueueManagerName, error: &dyn fmt::Display) {
+    info!(id = "FMQ9040I", qmgr = %name, "the queue manager is waiting for the cluster: {error}");
 }

@@ -83,7 +83,7 @@ pub(crate) struct QueueManagers {
     local: RwLock<BTreeMap<QueueManagerName, LocalQueueManager>>,
     /// The index of the last command that every local queue manager has.
     served: watch::Sender<u64>,
-    /// Ends [`Self::follow_definitions`]. A stop during the start cancels it only after the scripts, which must not be cut short.
+    /// Ends [`Self::follow_definitions`]. After a stop during the start, the scripts of single copies still need definitions to finish.
     quiescing: CancellationToken,
     /// The queue managers that are down, and why. Changes with every start and failure.
     failed: watch::Sender<BTreeMap<QueueManagerName, String>>,

@@ -120,8 +120,8 @@ mod tests {
         channels/saved_state::keep_current channels/saved_state::shut_down channels/sender_task::reached
         queue_managers/closed_objects::close_in_engine queue_managers/closed_objects::start_timer dynamic_queues::before_creation
         engine_thread/handle::reserve engine_thread/reads::patiently engine_thread/sync_delay::receive_before
-        engine_thread/unstored::write_batch events::over homes/claims::await_change host::pause
-        logging/buffer::write_line network::shared_connection network_thread::serve node/hosting::catch_up
+        engine_thread/unstored::write_batch events::over homes/claims::await_change host::catch_up host::pause
+        logging/buffer::write_line network::shared_connection network_thread::serve
         node/hosting::propose queue_managers/fence::fence_objects queue_managers::wait_channels
         replication/copies::local replication/definitions::check_successor replication/failover_wait::wait_for_active
         replication/mod::check_recovery replication/mod::next_poll replication/placement::replicate_configured

@@ -94,8 +94,8 @@ pub(super) async fn run(
         earlier @ (None | Some(Progress::Started)) => {
             let mut steps = steps(server, local)?;
             // Members may have joined while this node was down.
-            while earlier.is_some() && Box::pin(host.metadata().current()).await.is_err() {
-                pause(server).await?;
+            if earlier.is_some() {
+                Box::pin(host.catch_up(name)).await?;
             }
             if joins_existing_cluster(server, name, &steps) {
                 if earlier.is_some() {

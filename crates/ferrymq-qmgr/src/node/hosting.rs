@@ -1,12 +1,13 @@
 //! Makes this node the host of the queue managers that its configuration names, and starts them.
 
-use ferrymq_metadata::{ProposeError, ReadError};
+use ferrymq_metadata::ProposeError;
 use ferrymq_objects::{Action, Command, CommandError};
 use ferrymq_types::{QueueManagerId, QueueManagerName};
-use tracing::{info, warn};
+use tracing::warn;
 
 use super::{Node, description, monitor};
 use crate::error::RunError;
+use crate::host::log_wait_for_cluster;
 use crate::ids;
 use crate::queue_managers::supervisor;
 use crate::replication::hosting::Hosting;
@@ -85,7 +86,7 @@ impl Node {
         let host = self.host();
         if host.is_configured(name) && (host.is_new() || host.id_of(name).is_none()) {
             // A node with a new disk must learn that the queue manager was deleted, or it would create it again.
-            self.catch_up(name).await?;
+            host.catch_up(name).await?;
         }
         if !host.is_configured(name) {
             return Ok(());
@@ -114,23 +115,10 @@ impl Node {
         self.propose(name, action).await
     }
 
-    /// Waits until this node has everything that was changed before.
-    async fn catch_up(&self, name: &QueueManagerName) -> Result<(), RunError> {
-        let host = self.host();
-        while let Err(error) = host.metadata().current().await {
-            if matches!(error, ReadError::Stopped(_)) {
-                return Err(RunError::metadata(&error));
-            }
-            info!(id = "FMQ9040I", qmgr = %name, "the queue manager is waiting for the cluster: {error}");
-            host.pause().await?;
-        }
-        Ok(())
-    }
-
     /// Takes a queue manager over from a node that is no longer part of the cluster.
     async fn take_over(&self, name: &QueueManagerName, from: u64) -> Result<(), RunError> {
         let host = self.host();
-        self.catch_up(name).await?;
+        host.catch_up(name).await?;
         // The other replicas have its messages, whatever is in this node's directory.
         if host.is_replicated(name) || !host.is_configured(name) {
             return Ok(());
@@ -177,7 +165,7 @@ impl Node {
                     return Ok(());
                 }
                 Err(error) if is_transient(&error) => {
-                    info!(id = "FMQ9040I", qmgr = %name, "the queue manager is waiting for the cluster: {error}");
+                    log_wait_for_cluster(name, &error);
                 }
                 Err(error) => return Err(RunError::Metadata(error.to_string())),
             }
