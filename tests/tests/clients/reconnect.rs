@@ -233,7 +233,8 @@ async fn objects_that_the_old_session_holds_are_restored_when_it_ends() {
 #[tokio::test]
 async fn reconnect_follows_the_table_and_the_options() {
     let mut site = Site::start(2).await;
-    site.nodes.expect_logged(&["AMQ9636E"]);
+    // The node may close the open connection for the new SSLPEER before it is restarted.
+    site.nodes.expect_logged(&["AMQ9636E", "FMQ9410W"]);
     let mut connections = Vec::new();
     for (default, asked, timeout) in [
         ("no", None, PATIENCE),
