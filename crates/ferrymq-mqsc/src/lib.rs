@@ -51,6 +51,7 @@ mod report;
 mod risks;
 mod runtime_display;
 mod script;
+mod script_guard;
 mod secrets;
 mod similar_names;
 mod statement;
@@ -94,6 +95,7 @@ pub use report::{Answer, Report};
 pub use risks::risks;
 pub use runtime_display::listener_port;
 pub use script::{COMMAND_LENGTH_MAX, FedLine, LINE_LENGTH_MAX, Place, ScriptError, ScriptReader};
+pub use script_guard::{ScriptGuard, is_interruption, purged_queue};
 pub use secrets::without_secrets;
 pub use similar_names::similar_queue;
 pub use statement::{

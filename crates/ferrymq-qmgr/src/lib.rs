@@ -100,6 +100,7 @@ const CRASH_POINTS: &[&str] = &[
     "engine.before_sync",
     "engine.before_reply",
     "engine.after_reply",
+    "move.after_page",
     "channel.before_send",
     "channel.after_send",
     "channel.before_confirm",

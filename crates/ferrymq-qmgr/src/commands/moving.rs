@@ -9,19 +9,16 @@ use super::Executor;
 /// Messages that go in one write set.
 const PAGE: u32 = 256;
 
+fn failed(failure: Failure, target: &QueueName) -> Answer {
+    let object = failure.object.unwrap_or_else(|| target.to_string());
+    Answer::failed(failure.reason, &object)
+}
+
 impl Executor<'_> {
     /// Moves all messages of a queue to another one, which has to be empty unless messages are to be added to its own.
     pub(super) async fn move_queue(&self, from: &QueueName, to: &QueueName, add: bool) -> Answer {
-        let failed = |failure: Failure| {
-            let object = failure.object.unwrap_or_else(|| to.to_string());
-            Answer::failed(failure.reason, &object)
-        };
-        if !add {
-            match self.depth(to).await {
-                Ok(0) => {}
-                Ok(_) => return Answer::failed(ReasonCode::Q_NOT_EMPTY, to.as_str()),
-                Err(failure) => return failed(failure),
-            }
+        if !add && let Some(refusal) = self.refusal_unless_empty(to).await {
+            return refusal;
         }
         let connection = self.local.handle.connect();
         let mut order = Move {
@@ -43,9 +40,10 @@ impl Executor<'_> {
         loop {
             let page = match connection.ask(Request::Move(Box::new(order.clone()))).await {
                 Ok(Reply::MovedPage(page)) => page,
-                Ok(_) => return failed(ReasonCode::UNEXPECTED_ERROR.into()),
-                Err(failure) => return failed(failure),
+                Ok(_) => return failed(ReasonCode::UNEXPECTED_ERROR.into(), to),
+                Err(failure) => return failed(failure, to),
             };
+            ferrymq_store::crash_point("move.after_page");
             moved = moved.saturating_add(page.moved);
             held = held.saturating_add(page.skipped);
             for (_, reason) in page.refused {
@@ -57,6 +55,19 @@ impl Executor<'_> {
             }
             order.after = order.after.max(page.next);
             order.last = Some(page.last);
+        }
+    }
+
+    pub(super) async fn refusal_unless_empty(&self, target: &QueueName) -> Option<Answer> {
+        match self.depth(target).await {
+            Ok(0) => None,
+            Ok(_) => {
+                let mut refusal = Answer::failed(ReasonCode::Q_NOT_EMPTY, target.as_str());
+                let advice = "FMQ8316I: To add to its messages, or to finish an interrupted MOVE, use TYPE(ADD).";
+                refusal.lines.push(advice.to_owned());
+                Some(refusal)
+            }
+            Err(failure) => Some(failed(failure, target)),
         }
     }
 

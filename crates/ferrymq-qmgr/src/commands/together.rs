@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ferrymq_mqsc::{Answer, Statement, without_secrets};
+use ferrymq_mqsc::{Answer, ScriptGuard, Statement, without_secrets};
 use ferrymq_objects::{Action, KeptKind, ObjectKind, OperatorMessage};
 use ferrymq_types::QueueName;
 
@@ -24,7 +24,7 @@ struct Definition<'a> {
     action: Action,
 }
 
-/// Runs commands one after the other, as [`run`] runs each. At most [`ferrymq_metadata::PROPOSED_TOGETHER_MAX`].
+/// Runs commands one after the other, as [`run`] runs each, unless a [`ScriptGuard`] refuses it. At most [`ferrymq_metadata::PROPOSED_TOGETHER_MAX`].
 pub(crate) async fn run_all(
     server: &Arc<CommandServer>,
     local: &LocalQueueManager,
@@ -42,7 +42,7 @@ pub(crate) async fn run_all(
     };
     let mut answers = Vec::with_capacity(commands.len());
     let mut definitions: Vec<Definition<'_>> = Vec::new();
-    let mut changed = BTreeSet::new();
+    let (mut changed, mut guard) = (BTreeSet::new(), ScriptGuard::default());
     for command in commands {
         // Who is no administrator is asked for its rights each time: a command before may have changed them.
         let definition = Definition::read(command).filter(|_| asker.is_none());
@@ -52,7 +52,7 @@ pub(crate) async fn run_all(
         let is_seen = !(overwrites && key.as_ref().is_some_and(|key| changed.contains(key)));
         if definition.is_none() || !is_seen {
             let before = core::mem::take(&mut definitions);
-            answers.extend(executor().define_all(before).await);
+            answers.extend(executor().define_all(before, &mut guard).await);
             changed.clear();
         }
         match definition {
@@ -60,10 +60,10 @@ pub(crate) async fn run_all(
                 definitions.push(definition);
                 changed.extend(key);
             }
-            None => answers.push(Box::pin(run(server, local, command, who, asker, seen)).await),
+            None => answers.push(executor().run_guarded(command, &mut guard).await),
         }
     }
-    answers.extend(executor().define_all(definitions).await);
+    answers.extend(executor().define_all(definitions, &mut guard).await);
     answers
 }
 
@@ -102,7 +102,21 @@ impl<'a> Definition<'a> {
 }
 
 impl Executor<'_> {
-    async fn define_all(&self, definitions: Vec<Definition<'_>>) -> Vec<Answer> {
+    async fn run_guarded(&self, command: &str, guard: &mut ScriptGuard) -> Answer {
+        if let Some(refusal) = guard.refusal(command) {
+            return refusal;
+        }
+        let (who, asker, seen) = (self.who, self.asker, Some(self.seen));
+        let answer = Box::pin(run(self.server, self.local, command, who, asker, seen)).await;
+        guard.note(command, answer.reason, &answer.lines);
+        answer
+    }
+
+    async fn define_all(
+        &self,
+        definitions: Vec<Definition<'_>>,
+        guard: &mut ScriptGuard,
+    ) -> Vec<Answer> {
         let objects = self.objects();
         let disturbs = |d: &Definition<'_>| {
             in_use::needed(&objects, &d.action).is_some()
@@ -110,14 +124,15 @@ impl Executor<'_> {
                 || super::topics::moved_topic(&objects, &d.action).is_some()
         };
         if definitions.len() < 2
+            || definitions
+                .iter()
+                .any(|it| guard.refusal(it.command).is_some())
             || definitions.iter().any(disturbs)
             || self.concerns_dynamic_queues(&definitions).await
         {
             let mut answers = Vec::with_capacity(definitions.len());
             for one in &definitions {
-                let (who, asker, seen) = (self.who, self.asker, Some(self.seen));
-                let answer = run(self.server, self.local, one.command, who, asker, seen);
-                answers.push(Box::pin(answer).await);
+                answers.push(self.run_guarded(one.command, guard).await);
             }
             return answers;
         }
@@ -149,6 +164,7 @@ impl Executor<'_> {
             let answer = answer.with_remarks(&remarks);
             let answer = self.follow_up(Some(&one.action), answer).await;
             note(self.local, self.who, &one.shown, answer.reason);
+            guard.note(one.command, answer.reason, &answer.lines);
             answers.push(answer);
         }
         answers

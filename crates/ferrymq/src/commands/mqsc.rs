@@ -8,7 +8,9 @@ use std::collections::VecDeque;
 use ferrymq_client::admin_wire::{DisplayedObject, RunMqscResponse};
 use ferrymq_client::{COMMANDS_TOGETHER_MAX, ClientError};
 use ferrymq_conversion::text_file::Syntax;
-use ferrymq_mqsc::{Answer, Place, Report, ScriptError, ScriptReader, Statement, parse};
+use ferrymq_mqsc::{
+    Answer, Place, Report, ScriptError, ScriptGuard, ScriptReader, Statement, parse,
+};
 use serde::Serialize;
 use serde_json::{Map, Value};
 use tokio::sync::mpsc;
@@ -126,6 +128,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: MqscArgs) -> Result<(
         commands: Vec::new(),
         upcoming: VecDeque::new(),
         ahead: VecDeque::new(),
+        guard: ScriptGuard::default(),
         ended: false,
         is_shell,
         seen: Seen::default(),
@@ -161,6 +164,7 @@ struct Script {
     upcoming: VecDeque<String>,
     /// Answers to the first of them.
     ahead: VecDeque<RunMqscResponse>,
+    guard: ScriptGuard,
     /// `END` was read.
     ended: bool,
     /// Whether a person types: nothing is gathered for a report then.
@@ -300,6 +304,10 @@ impl Script {
         if let Some(response) = self.ahead.pop_front() {
             return Ok(self.keep(command, &response));
         }
+        if let Some(refusal) = self.guard.refusal(&command).filter(|_| !self.is_shell) {
+            self.answer(command, &refusal);
+            return Ok(false);
+        }
         let parsed = parse(&command);
         let wrong_line = match &parsed {
             Ok(Statement::End) => {
@@ -381,6 +389,8 @@ impl Script {
 
     /// Adds an answer to the report. Returns whether the command was done.
     fn keep(&mut self, command: String, response: &RunMqscResponse) -> bool {
+        let reason = ferrymq_types::ReasonCode::new(response.reason);
+        self.guard.note(&command, reason, &response.lines);
         let failed = response.reason != 0 || response.completion_code == 2;
         self.report
             .lines(&response.lines, response.syntax_error, failed);
@@ -391,9 +401,7 @@ impl Script {
             command: ferrymq_mqsc::without_secrets(&command).0,
             mqcc: response.completion_code,
             mqrc: response.reason,
-            reason: (response.reason != 0)
-                .then(|| ferrymq_types::ReasonCode::new(response.reason).name())
-                .flatten(),
+            reason: (response.reason != 0).then(|| reason.name()).flatten(),
             syntax_error: response.syntax_error,
             lines: response.lines.clone(),
             objects: response.objects.iter().map(object).collect(),

@@ -4,8 +4,9 @@ use std::collections::{BTreeSet, VecDeque};
 
 use ferrymq_client::admin_wire::RunMqscResponse;
 use ferrymq_client::{COMMANDS_TOGETHER_MAX, ClientError};
-use ferrymq_mqsc::Statement;
+use ferrymq_mqsc::{ScriptGuard, Statement};
 use ferrymq_objects::{Action, DefinitionKey};
+use ferrymq_types::ReasonCode;
 
 use crate::commands::seen::Seen;
 use crate::commands::sugar::succeeded;
@@ -50,6 +51,7 @@ pub(super) struct Runner {
     /// that protects other people's changes.
     overwritten: BTreeSet<DefinitionKey>,
     answers: VecDeque<RunMqscResponse>,
+    guard: ScriptGuard,
 }
 
 impl Runner {
@@ -66,6 +68,7 @@ impl Runner {
             pending,
             overwritten,
             answers: VecDeque::new(),
+            guard: ScriptGuard::default(),
         }
     }
 
@@ -74,6 +77,11 @@ impl Runner {
         &mut self,
         invocation: &Invocation,
     ) -> Result<Option<String>, Failure> {
+        let next = self.pending.front().filter(|_| self.answers.is_empty());
+        if let Some(refusal) = next.and_then(|it| self.guard.refusal(&it.to_string())) {
+            self.pending.pop_front();
+            return Ok(Some(refusal.lines.join(" ")));
+        }
         let answer = self.next_answer(invocation).await?;
         Ok((!succeeded(&answer)).then(|| answer.lines.join(" ")))
     }
@@ -83,6 +91,7 @@ impl Runner {
         self.overwritten
             .extend(pending.iter().filter_map(|it| it.action()?.key()));
         self.pending = pending;
+        self.guard = ScriptGuard::default();
     }
 
     pub(super) async fn next_answer(
@@ -112,6 +121,11 @@ impl Runner {
             self.answers = admin.run_mqsc_commands(&queue_manager, batch).await?.into();
             for (statement, answer) in statements.iter().zip(&self.answers) {
                 self.seen.note(statement, answer);
+                self.guard.note(
+                    &statement.to_string(),
+                    ReasonCode::new(answer.reason),
+                    &answer.lines,
+                );
             }
         } else if let Some(statement) = self.pending.pop_front() {
             let (command, seen) = (statement.to_string(), self.seen.before(&statement));
@@ -121,6 +135,8 @@ impl Runner {
             if succeeded(&answer) {
                 self.seen.note(&statement, &answer);
             }
+            self.guard
+                .note(&command, ReasonCode::new(answer.reason), &answer.lines);
             self.answers.push_back(answer);
         }
         Ok(())

@@ -1,0 +1,139 @@
+//! A script continues after a refused command, except with commands that could then lose or expose messages.
+
+use std::collections::BTreeSet;
+
+use ferrymq_objects::OperatorMessage;
+use ferrymq_types::{QueueName, ReasonCode};
+
+use crate::{Answer, Statement, parse};
+
+/// Whether a command failed for a cause that is not its own, and may have run.
+#[must_use]
+pub const fn is_interruption(reason: ReasonCode) -> bool {
+    matches!(
+        reason,
+        ReasonCode::NO_QUORUM | ReasonCode::IN_DOUBT | ReasonCode::STOPPING
+    )
+}
+
+/// Remembers the failures of a script that later commands must not pass over.
+#[derive(Debug, Default)]
+pub struct ScriptGuard {
+    /// A later change may depend on the interrupted one, and would succeed once a failover has ended.
+    interruption: Option<ReasonCode>,
+    /// Queues on which a `MOVE` has left messages.
+    unmoved: BTreeSet<QueueName>,
+}
+
+impl ScriptGuard {
+    /// Takes the answer to a command.
+    pub fn note(&mut self, command: &str, reason: ReasonCode, lines: &[String]) {
+        let has = |id| lines.iter().any(|line| line.starts_with(id));
+        // A MOVE covers only one member of a uniform cluster.
+        let is_complete = reason == ReasonCode::NONE && !has("FMQ9760W");
+        if is_complete && self.unmoved.is_empty() {
+            return;
+        }
+        let Ok(statement) = parse(command) else {
+            return;
+        };
+        // That is the answer of a former active replica.
+        if is_change(&statement) && (is_interruption(reason) || has("AMQ8146E")) {
+            self.interruption = Some(reason);
+        }
+        if let Statement::MoveQueue { from, .. } = statement {
+            if is_complete {
+                self.unmoved.remove(&from);
+            } else {
+                self.unmoved.insert(from);
+            }
+        }
+    }
+
+    /// The answer to a command that must not run.
+    #[must_use]
+    pub fn refusal(&self, command: &str) -> Option<Answer> {
+        if self.interruption.is_none() && self.unmoved.is_empty() {
+            return None;
+        }
+        let statement = parse(command).ok().filter(is_change)?;
+        let (reason, text) = if let Some(reason) = self.interruption {
+            let text = format!(
+                "Not run, because an earlier change was interrupted ({reason}). Check that one, and repeat the script from there."
+            );
+            (reason, text)
+        } else {
+            let queue = purged_queue(&statement).filter(|it| self.unmoved.contains(it))?;
+            let text = format!(
+                "Not run, because an earlier MOVE may have left messages on {queue}. Move them, or run this command alone."
+            );
+            (ReasonCode::Q_NOT_EMPTY, text)
+        };
+        let id = "FMQ8317E";
+        Some(Answer::message(&OperatorMessage { id, text }, reason))
+    }
+}
+
+fn is_change(statement: &Statement) -> bool {
+    statement.action().is_some()
+        || matches!(
+            statement,
+            Statement::MoveQueue { .. } | Statement::ClearQueue { .. }
+        )
+}
+
+/// The queue whose messages a command discards.
+#[must_use]
+pub fn purged_queue(statement: &Statement) -> Option<QueueName> {
+    if let Statement::ClearQueue { name } = statement {
+        Some(name.clone())
+    } else if let Statement::Delete {
+        name, purge: true, ..
+    } = statement
+    {
+        QueueName::new(name).ok()
+    } else {
+        None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MOVE: &str = "MOVE QLOCAL(A) TOQLOCAL(B)";
+    const LATER: [&str; 7] = [
+        "CLEAR QLOCAL(A)",
+        "DELETE QLOCAL(A) PURGE",
+        "DELETE QLOCAL(A)",
+        "CLEAR QLOCAL(C)",
+        "DEFINE CHANNEL(C) CHLTYPE(SVRCONN)",
+        "START CHANNEL(C)",
+        "DISPLAY QLOCAL(A)",
+    ];
+
+    #[test]
+    fn only_commands_that_depend_on_a_failure_are_refused() {
+        let (done, full) = (ReasonCode::NONE, ReasonCode::Q_FULL);
+        let absent = ReasonCode::Q_MGR_NOT_AVAILABLE;
+        for (earlier, count) in [
+            (vec![(MOVE, done, "")], 0),
+            (vec![(MOVE, full, "")], 2),
+            (vec![(MOVE, done, "FMQ9760W")], 2),
+            (vec![(MOVE, full, ""), (MOVE, done, "")], 0),
+            (vec![(MOVE, ReasonCode::STOPPING, "")], 5),
+            (vec![(LATER[4], ReasonCode::NO_QUORUM, "")], 5),
+            (vec![(LATER[4], ReasonCode::IN_DOUBT, "")], 5),
+            (vec![(LATER[2], absent, "AMQ8146E")], 5),
+            (vec![(LATER[2], absent, "FMQ9661E")], 0),
+            (vec![(LATER[6], absent, "AMQ8146E")], 0),
+        ] {
+            let mut guard = ScriptGuard::default();
+            for (command, reason, id) in &earlier {
+                guard.note(command, *reason, &[(*id).to_owned()]);
+            }
+            let refused = LATER.into_iter().filter(|it| guard.refusal(it).is_some());
+            assert_eq!(Vec::from_iter(refused), LATER[..count], "{earlier:?}");
+        }
+    }
+}
