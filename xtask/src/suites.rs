@@ -41,7 +41,7 @@ const ONLY_IN_ALL: &[(&str, &str)] = &[
     ),
     (
         "every bit flip and crash point",
-        "test(/inv_s3_a_flipped_bit|fault_p2_a|a_crash_at_any_write_leaves_the_whole_file/)",
+        "test(/inv_s3_a_flipped_bit|fault_p2_a|a_crash_at_any_write_leaves_the_whole_file|script_continues_after_a_crash/)",
     ),
     (
         "replicas beyond failover and slow disks",

@@ -1,6 +1,8 @@
 //! Scripts of MQSC that are run at each start of a queue manager, so that its definitions can be files that somebody else brings.
 
 mod first_start;
+mod progress_file;
+pub(crate) mod runner;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -9,8 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_conversion::text_file::{self, Syntax};
-use ferrymq_metadata::PROPOSED_TOGETHER_MAX;
-use ferrymq_mqsc::{Answer, ScriptCommand, Statement, fill_inserts, parse, read_script_with};
+use ferrymq_mqsc::{ScriptCommand, Statement, fill_inserts, parse, read_script_with};
 use ferrymq_objects::{Command, KeptKind, ObjectKind};
 use ferrymq_types::QueueManagerName;
 use tokio::sync::mpsc::UnboundedReceiver;
@@ -18,9 +19,10 @@ use tokio::time::timeout;
 use tracing::{error, info, warn};
 
 use crate::commands::CommandServer;
+use crate::commands::stages::{Refusal, Rules};
 use crate::commands::{self, FailedCommand, ScriptReport};
 use crate::error::RunError;
-use crate::queue_managers::LocalQueueManager;
+use runner::Scripts;
 
 /// Longest script, in bytes.
 const SCRIPT_LENGTH_MAX: u64 = 64 * 1024 * 1024;
@@ -31,10 +33,7 @@ const FAILURES_KEPT_MAX: usize = 100;
 /// How long the scripts of a new queue manager wait until all nodes of the cluster have said that they understand this release.
 const UPGRADE_WAIT: Duration = Duration::from_secs(10);
 
-/// Whose orders they are, for log and account.
-const WHO: &str = "autoconfig";
-
-/// Runs the scripts of the configuration on each single copy of `node.qmgrs`.
+/// Runs the scripts of the configuration on each single copy of `node.qmgrs`, and continues unfinished ones for its replicas.
 ///
 /// # Errors
 /// [`RunError::Config`]: a script cannot be read and the queue manager is new, or a command failed and the configuration is strict.
@@ -55,82 +54,91 @@ pub(crate) async fn run(server: &Arc<CommandServer>) -> Result<(), RunError> {
         host.metadata().wait_newest_commands().await;
     }
     for local in locals.iter().filter(|local| !local.handle.is_replicated()) {
-        run_on(server, local).await?;
+        run_on(server, local.handle.name()).await?;
+    }
+    for name in host.own_queue_managers() {
+        let is_unfinished = |it: &Scripts| it.file(host, &name).path().exists();
+        if host.is_replicated(&name)
+            && [Scripts::FirstStart, Scripts::EachStart]
+                .iter()
+                .any(is_unfinished)
+        {
+            host.tasks().spawn(run_on_replicas(server.clone(), name));
+        }
     }
     Ok(())
 }
 
-/// Runs [`run_after_takeover`] for each name that arrives, until the node ends.
+/// Runs [`run_on_replicas`] for each name that arrives, until the node ends.
 pub(crate) async fn follow_takeovers(
     server: Arc<CommandServer>,
     mut names: UnboundedReceiver<QueueManagerName>,
 ) {
     let host = server.host();
     while let Some(Some(name)) = host.shutdown().run_until_cancelled(names.recv()).await {
-        host.tasks().spawn(run_after_takeover(server.clone(), name));
+        host.tasks().spawn(run_on_replicas(server.clone(), name));
     }
 }
 
-/// Runs the scripts on a replicated queue manager of `node.qmgrs` that is active here for the first time since the node started.
-/// It serves already, so a failure is only logged.
-async fn run_after_takeover(server: Arc<CommandServer>, name: QueueManagerName) {
+/// A replicated queue manager serves already, so a failure is only logged.
+async fn run_on_replicas(server: Arc<CommandServer>, name: QueueManagerName) {
     let host = server.host();
-    let Some(local) = server
-        .queue_managers()
-        .local(&name)
-        .filter(|_| host.is_configured(&name))
-    else {
-        return;
-    };
-    if let Some(Err(cause)) = local
-        .handle
-        .ended()
-        .run_until_cancelled(Box::pin(run_on(&server, &local)))
-        .await
+    if host.is_configured(&name)
+        && let Err(cause) = Box::pin(run_on(&server, &name)).await
         && !host.is_stopping()
     {
         error!(id = "FMQ9860E", qmgr = %name, "autoconfig failed after a takeover: {cause}");
     }
 }
 
-async fn run_on(server: &Arc<CommandServer>, local: &LocalQueueManager) -> Result<(), RunError> {
+/// Does nothing if the scripts have begun since the node started.
+async fn run_on(server: &Arc<CommandServer>, name: &QueueManagerName) -> Result<(), RunError> {
+    if !server.claim_autoconfig(name) {
+        return Ok(());
+    }
+    let local = server.queue_managers().local(name);
+    let is_new = local.as_ref().is_some_and(commands::is_new);
+    let is_single = local.is_some_and(|it| !it.handle.is_replicated());
+    Box::pin(first_start::run(server, name, is_new && is_single)).await?;
+
     let section = &server.host().config().autoconfig;
-    let is_new = commands::is_new(local);
-    Box::pin(first_start::run(server, local)).await?;
-    let name = local.handle.name();
-    let mut scripts = Vec::new();
-    for path in &section.mqsc {
-        match scripts_of(path, name) {
-            Ok(found) => scripts.extend(found.into_iter().map(|path| (path, None))),
-            Err(error) => scripts.push((path.clone(), Some(error))),
-        }
-    }
-    let mut done = Vec::new();
-    for (path, error) in scripts {
-        let text = error.map_or_else(|| read(&path), Err);
-        let report = match text {
-            Ok(text) => run_script(server, local, path, &text).await,
-            Err(error) => ScriptReport {
-                path,
-                unreadable: Some(error.to_string()),
-                ..ScriptReport::default()
-            },
-        };
-        tell(name, &report);
-        let wrong = match (&report.unreadable, report.failures.first()) {
-            (Some(why), _) if is_new || section.strict => Some(why.clone()),
+    let scripts = read_scripts(&section.mqsc, name, &section.inserts);
+    let check = |report: &ScriptReport| {
+        let why = match (&report.unreadable, report.failures.first()) {
+            (Some(why), _) if is_new || section.strict => why.clone(),
             (None, Some(first)) if section.strict => {
-                Some(format!("line {}: {}", first.line, first.answer.join(" ")))
+                format!("line {}: {}", first.line, first.answer.join(" "))
             }
-            _ => None,
+            _ => return Ok(()),
         };
-        if let Some(why) = wrong {
-            let path = report.path.display();
-            return Err(RunError::Config(format!("autoconfig.mqsc: {path}: {why}")));
-        }
-        done.push(report);
+        tell(name, report);
+        let path = report.path.display();
+        Err(RunError::Config(format!("autoconfig.mqsc: {path}: {why}")))
+    };
+    // Unreadable files and syntax errors are found before any command runs.
+    reports(&scripts, BTreeMap::new())
+        .iter()
+        .try_for_each(check)?;
+    let commands = scripts.iter().flat_map(|(_, it)| it).flatten();
+    let commands = commands.filter_map(ScriptCommand::runnable_text).collect();
+    let rules = Rules {
+        is_strict: section.strict,
+        ..Rules::default()
+    };
+    let refusals = Box::pin(runner::run(
+        server,
+        name,
+        Scripts::EachStart,
+        commands,
+        rules,
+    ))
+    .await?;
+    let reports = reports(&scripts, refusals);
+    reports.iter().try_for_each(check)?;
+    for report in &reports {
+        tell(name, report);
     }
-    server.configured(name, done);
+    server.configured(name, reports);
     Ok(())
 }
 
@@ -195,58 +203,57 @@ fn filled(command: &str, name: &QueueManagerName, inserts: &BTreeMap<String, Str
     })
 }
 
-async fn run_commands(
-    server: &Arc<CommandServer>,
-    local: &LocalQueueManager,
-    all: &[String],
-) -> Vec<Answer> {
-    let mut answers = Vec::with_capacity(all.len());
-    for some in all.chunks(PROPOSED_TOGETHER_MAX) {
-        let batch = commands::run_all(server, local, some, WHO, None, commands::EVERYTHING);
-        answers.extend(Box::pin(batch).await);
-    }
-    answers
-}
+/// A file and its commands, or a file or directory and why it cannot be read.
+type Script = (PathBuf, io::Result<Vec<ScriptCommand>>);
 
-async fn run_script(
-    server: &Arc<CommandServer>,
-    local: &LocalQueueManager,
-    path: PathBuf,
-    text: &str,
-) -> ScriptReport {
-    let mut report = ScriptReport {
-        path,
-        ..ScriptReport::default()
+fn read_scripts(
+    entries: &[PathBuf],
+    name: &QueueManagerName,
+    inserts: &BTreeMap<String, String>,
+) -> Vec<Script> {
+    let script = |path: PathBuf| {
+        let commands =
+            read(&path).map(|text| read_script_with(&text, |it| filled(it, name, inserts)));
+        (path, commands)
     };
-    let inserts = &server.host().config().autoconfig.inserts;
-    let name = local.handle.name();
-    let script = read_script_with(text, |command| filled(command, name, inserts));
-    let readable = script.iter().filter_map(ScriptCommand::runnable_text);
-    let readable: Vec<String> = readable.collect();
-    let mut answers = run_commands(server, local, &readable).await.into_iter();
-    for command in script {
-        let answer = match &command.statement {
-            Ok(_) => answers
-                .next()
-                .filter(|answer| !answer.is_done())
-                .map(|answer| answer.lines),
-            Err(unreadable) => Some(vec![format!(
-                "line {}: {}",
-                unreadable.line, unreadable.why
-            )]),
-        };
-        report.commands = report.commands.saturating_add(1);
-        let Some(answer) = answer else { continue };
-        report.failed = report.failed.saturating_add(1);
-        if report.failures.len() < FAILURES_KEPT_MAX {
-            report.failures.push(FailedCommand {
-                line: command.line,
-                command: command.summary(),
-                answer,
-            });
+    let mut scripts = Vec::new();
+    for entry in entries {
+        match scripts_of(entry, name) {
+            Ok(paths) => scripts.extend(paths.into_iter().map(script)),
+            Err(error) => scripts.push((entry.clone(), Err(error))),
         }
     }
-    report
+    scripts
+}
+
+/// The positions of `refusals` count the commands without a syntax error, through all scripts.
+fn reports(scripts: &[Script], mut refusals: BTreeMap<usize, Refusal>) -> Vec<ScriptReport> {
+    let mut answers = (0..).map(|position| refusals.remove(&position));
+    let report = |(path, script): &Script| {
+        let mut report = ScriptReport {
+            path: path.clone(),
+            unreadable: script.as_ref().err().map(ToString::to_string),
+            ..ScriptReport::default()
+        };
+        for command in script.iter().flatten() {
+            let answer = match &command.statement {
+                Ok(_) => answers.next().flatten().map(|it| it.lines),
+                Err(wrong) => Some(vec![format!("line {}: {}", wrong.line, wrong.why)]),
+            };
+            report.commands = report.commands.saturating_add(1);
+            let Some(answer) = answer else { continue };
+            report.failed = report.failed.saturating_add(1);
+            if report.failures.len() < FAILURES_KEPT_MAX {
+                report.failures.push(FailedCommand {
+                    line: command.line,
+                    command: command.summary(),
+                    answer,
+                });
+            }
+        }
+        report
+    };
+    scripts.iter().map(report).collect()
 }
 
 #[cfg(test)]

@@ -21,6 +21,7 @@ mod reach;
 pub(crate) mod receivers;
 mod rights;
 mod server;
+pub(crate) mod stages;
 mod suggestions;
 mod together;
 mod topics;
@@ -59,6 +60,9 @@ pub(crate) use together::run_all;
 
 /// What somebody has seen whose commands say how things are to be, whatever they were.
 pub(crate) const EVERYTHING: Option<u64> = Some(u64::MAX);
+
+/// The reasons of a `DELETE` that finds no object.
+const MISSING: [ReasonCode; 2] = [ReasonCode::UNKNOWN_OBJECT_NAME, mqrccf::CHANNEL_NOT_FOUND];
 
 /// Longest name of an author that stays with what they defined, in bytes.
 const AUTHOR_LENGTH_MAX: usize = 256;
@@ -250,9 +254,7 @@ impl Executor<'_> {
                 ..
             } => {
                 let answer = self.change(action, purge).await;
-                let missing = [ReasonCode::UNKNOWN_OBJECT_NAME, mqrccf::CHANNEL_NOT_FOUND]
-                    .contains(&answer.reason);
-                if missing && ignore_state {
+                if ignore_state && MISSING.contains(&answer.reason) {
                     Answer::deleted(kind.class())
                 } else {
                     answer

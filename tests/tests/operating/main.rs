@@ -12,3 +12,4 @@ mod memory;
 mod plans;
 mod queue_names;
 pub(crate) mod shell;
+mod startup_scripts;

@@ -17,4 +17,5 @@ mod repair;
 mod sick_leader;
 mod site;
 mod slow_disks;
+mod startup_scripts;
 mod support;

@@ -28,7 +28,7 @@ impl Site {
     pub(crate) async fn start() -> Self {
         let mut nodes = Nodes::init(&["--replicas=3"]).await.with_elections();
         // A refused certificate; autoconfig and channels that a failover interrupts.
-        nodes.expect_logged(&["FMQ9420W", "FMQ9860E", "AMQ9999E"]);
+        nodes.expect_logged(&["FMQ9420W", "FMQ9105W", "AMQ9999E"]);
         for number in nodes.numbers() {
             nodes.configure(number, "storage", "segment = '8MiB'\njournal = '64MiB'");
             nodes.configure(number, "replication", "election_timeout = '1s'");

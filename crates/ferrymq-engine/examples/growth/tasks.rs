@@ -114,7 +114,7 @@ mod tests {
     /// Functions whose timer is a deadline, a retry, or a wait within one operation or connection.
     const WAITS: &str = "
         amqp/driver::poll_move amqp/driver::poll_pause amqp/repeats::search amqp/wire::close amqp/wire::new
-        application/session::ask autoconfig/first_start::pause backup/freshness::catch_up_replica backup/mod::pace
+        application/session::ask autoconfig/runner::pause backup/freshness::catch_up_replica backup/mod::pace
         backup/participant::pin backup/prepared::keep channels/locator::until_active
         channels/receiver_task::memory_poll channels/receiver_task::next channels/requester_task::run
         channels/saved_state::keep_current channels/saved_state::shut_down channels/sender_task::reached

@@ -3,34 +3,19 @@
 //! A progress file in the data directory exists from before the first command until after the last, so that a start that fails or
 //! is killed half-way continues at the next start, and a later start never overwrites an operator's changes.
 
-use std::fs;
-use std::io;
-use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
-use ferrymq_journal::{Writers, replace_file, sync_parent};
-use ferrymq_mqsc::read_script_with;
-use ferrymq_objects::{Action, Command, UNICLUS};
-use ferrymq_types::{ClusterName, QueueManagerName, ReasonCode, mqrccf};
+use ferrymq_objects::{Action, Command, KeptKind, ObjectKind, UNICLUS};
+use ferrymq_types::{ClusterName, QueueManagerName};
 use serde::{Deserialize, Serialize};
 use tracing::{error, info, warn};
 
-use super::{filled, read, run_commands, scripts_of};
-use crate::commands;
+use super::progress_file::ProgressFile;
+use super::read_scripts;
+use super::runner::{self, Scripts};
 use crate::commands::CommandServer;
+use crate::commands::stages::Rules;
 use crate::error::RunError;
-use crate::queue_managers::LocalQueueManager;
-
-/// Pause before commands are repeated that found no quorum.
-const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-
-/// On a repeat, these mean that the earlier attempt succeeded.
-const ALREADY_EXISTS: [ReasonCode; 3] = [
-    mqrccf::OBJECT_ALREADY_EXISTS,
-    mqrccf::CHANNEL_ALREADY_EXISTS,
-    mqrccf::CHLAUTH_ALREADY_EXISTS,
-];
 
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -76,23 +61,39 @@ fn is_for_this_member(action: &Action) -> bool {
     action.sets_uniform_cluster() || action.defines_own_object()
 }
 
+/// Whether the other definitions could admit more callers without it.
+fn controls_access(action: &Action) -> bool {
+    let is_security = |kind| kind == ObjectKind::Kept(KeptKind::AuthenticationInformation);
+    match action {
+        Action::ChangeAuthorities { .. } | Action::SetChannelRule { .. } => true,
+        Action::Define { kind, .. } | Action::Alter { kind, .. } if is_security(*kind) => true,
+        Action::AlterQueueManager { attributes } | Action::Alter { attributes, .. } => {
+            let keywords = [
+                "AUTHREC", "CHLAUTH", "CONNAUTH", "MCAUSER", "PUTAUT", "SSLCAUTH", "SSLCIPH",
+                "SSLPEER",
+            ];
+            keywords.iter().any(|it| attributes.get(it).is_some())
+        }
+        _ => false,
+    }
+}
+
 /// Runs the scripts if the queue manager is new, or continues an unfinished run.
 pub(super) async fn run(
     server: &Arc<CommandServer>,
-    local: &LocalQueueManager,
+    name: &QueueManagerName,
+    is_new: bool,
 ) -> Result<(), RunError> {
     let host = server.host();
     if host.config().autoconfig.first_start.is_empty() {
         return Ok(());
     }
-    let name = local.handle.name();
-    let file = format!("first-start.{}.json", name.as_str().replace('/', "&"));
-    let file = ProgressFile(host.config().node.data_dir.join(file));
+    let file = ProgressFile::new(host, "first-start", name);
     let deferred = match file.load()? {
-        None if local.handle.is_replicated() || !commands::is_new(local) => return Ok(()),
+        None if !is_new => return Ok(()),
         Some(Progress::Deferred(steps)) => steps,
         earlier @ (None | Some(Progress::Started)) => {
-            let mut steps = steps(server, local)?;
+            let mut steps = steps(server, name)?;
             // Members may have joined while this node was down.
             if earlier.is_some() {
                 Box::pin(host.catch_up(name)).await?;
@@ -106,57 +107,60 @@ pub(super) async fn run(
                 }
                 steps.retain(|step| step.action().is_some_and(|it| is_for_this_member(&it)));
             }
-            file.save(Some(&Progress::Started))?;
-            apply(server, local, &steps, earlier.is_some()).await?
+            file.save(&Progress::Started)?;
+            apply(server, name, &steps, earlier.is_some()).await?
         }
     };
     if deferred.is_empty() {
-        return finish(local, &file);
+        return finish(name, &file);
     }
-    file.save(Some(&Progress::Deferred(deferred.clone())))?;
+    file.save(&Progress::Deferred(deferred.clone()))?;
     warn!(
         id = "FMQ9101W", qmgr = %name, commands = deferred.len(),
         "some first-start definitions will be applied when every node of the cluster has started and an upgrade is confirmed"
     );
-    let (owner, local) = (server.clone(), local.clone());
+    if let Some(step) = deferred
+        .iter()
+        .find(|step| step.action().is_some_and(|it| controls_access(&it)))
+    {
+        warn!(id = "FMQ9108W", qmgr = %name, "{} is among them and controls access, so the node does not serve until then", step.origin);
+        apply_deferred(server, name, deferred).await?;
+        return finish(name, &file);
+    }
+    let (owner, name) = (server.clone(), name.clone());
     host.tasks().spawn(async move {
-        match apply_deferred(&owner, &local, deferred).await.and_then(|()| finish(&local, &file)) {
+        match apply_deferred(&owner, &name, deferred).await.and_then(|()| finish(&name, &file)) {
             Ok(()) | Err(RunError::Cancelled) => {}
             Err(cause) => error!(
-                id = "FMQ9102E", qmgr = %local.handle.name(),
-                "{cause}; make this definition with `ferrymq mqsc`, then delete {}", file.0.display()
+                id = "FMQ9102E", qmgr = %name,
+                "{cause}; make this definition with `ferrymq mqsc`, then delete {}", file.path().display()
             ),
         }
     });
     Ok(())
 }
 
-fn finish(local: &LocalQueueManager, file: &ProgressFile) -> Result<(), RunError> {
-    file.save(None)?;
-    info!(id = "FMQ9100I", qmgr = %local.handle.name(), "first-start definitions applied");
+fn finish(name: &QueueManagerName, file: &ProgressFile) -> Result<(), RunError> {
+    file.remove()?;
+    info!(id = "FMQ9100I", qmgr = %name, "first-start definitions applied");
     Ok(())
 }
 
 /// Reads all scripts. A syntax error is reported before any command runs.
-fn steps(server: &CommandServer, local: &LocalQueueManager) -> Result<Vec<Step>, RunError> {
-    let (section, name) = (&server.host().config().autoconfig, local.handle.name());
+fn steps(server: &CommandServer, name: &QueueManagerName) -> Result<Vec<Step>, RunError> {
+    let section = &server.host().config().autoconfig;
     let mut steps = Vec::new();
-    for entry in &section.first_start {
-        for path in scripts_of(entry, name).map_err(|cause| failed(entry.display(), cause))? {
-            let text = read(&path).map_err(|cause| failed(path.display(), cause))?;
-            let origin = |line| format!("{}: line {line}", path.display());
-            for command in
-                read_script_with(&text, |command| filled(command, name, &section.inserts))
-            {
-                let text = command.runnable_text().unwrap_or_default();
-                command
-                    .statement
-                    .map_err(|wrong| failed(origin(wrong.line), wrong.why))?;
-                steps.push(Step {
-                    origin: origin(command.line),
-                    command: text,
-                });
-            }
+    for (path, script) in read_scripts(&section.first_start, name, &section.inserts) {
+        let origin = |line| format!("{}: line {line}", path.display());
+        for command in script.map_err(|cause| failed(path.display(), cause))? {
+            let text = command.runnable_text().unwrap_or_default();
+            command
+                .statement
+                .map_err(|wrong| failed(origin(wrong.line), wrong.why))?;
+            steps.push(Step {
+                origin: origin(command.line),
+                command: text,
+            });
         }
     }
     Ok(steps)
@@ -164,15 +168,15 @@ fn steps(server: &CommandServer, local: &LocalQueueManager) -> Result<Vec<Step>,
 
 async fn apply_deferred(
     server: &Arc<CommandServer>,
-    local: &LocalQueueManager,
+    name: &QueueManagerName,
     mut steps: Vec<Step>,
 ) -> Result<(), RunError> {
     let mut tried = Command::VERSION_AT_FIRST;
     while !steps.is_empty() {
-        pause(server).await?;
+        runner::pause(server.host()).await?;
         let enabled = server.host().metadata().definitions().command_version;
         if std::mem::replace(&mut tried, enabled) < enabled || enabled >= Command::VERSION {
-            steps = apply(server, local, &steps, true).await?;
+            steps = apply(server, name, &steps, true).await?;
         }
     }
     Ok(())
@@ -181,62 +185,37 @@ async fn apply_deferred(
 /// Runs the steps, and returns those that have to wait for other nodes.
 async fn apply(
     server: &Arc<CommandServer>,
-    local: &LocalQueueManager,
+    name: &QueueManagerName,
     steps: &[Step],
-    mut is_repeat: bool,
+    is_repeat: bool,
 ) -> Result<Vec<Step>, RunError> {
-    let commands: Vec<String> = steps.iter().map(|step| step.command.clone()).collect();
-    'attempt: loop {
-        let mut deferred = Vec::new();
-        for (step, answer) in steps
-            .iter()
-            .zip(run_commands(server, local, &commands).await)
-        {
-            match answer.reason {
-                _ if answer.is_done() => {}
-                reason if is_repeat && ALREADY_EXISTS.contains(&reason) => {}
-                ReasonCode::NODES_TOO_OLD => deferred.push(step.clone()),
-                ReasonCode::NO_QUORUM | ReasonCode::IN_DOUBT | ReasonCode::STOPPING => {
-                    pause(server).await?;
-                    is_repeat = true;
-                    continue 'attempt;
-                }
-                _ => return Err(failed(&step.origin, answer.lines.join(" "))),
+    let commands = steps.iter().map(|step| step.command.clone()).collect();
+    let rules = Rules {
+        is_strict: true,
+        defers: true,
+        is_repeat,
+    };
+    let refusals = Box::pin(runner::run(
+        server,
+        name,
+        Scripts::FirstStart,
+        commands,
+        rules,
+    ))
+    .await?;
+    let mut deferred = Vec::new();
+    for (position, step) in steps.iter().enumerate() {
+        match refusals.get(&position) {
+            Some(it) if rules.is_fatal(it.reason()) => {
+                return Err(failed(&step.origin, it.lines.join(" ")));
             }
+            Some(_) => deferred.push(step.clone()),
+            None => {}
         }
-        return Ok(deferred);
     }
-}
-
-async fn pause(server: &CommandServer) -> Result<(), RunError> {
-    tokio::select! {
-        () = server.host().cancelled() => Err(RunError::Cancelled),
-        () = tokio::time::sleep(RETRY_INTERVAL) => Ok(()),
-    }
+    Ok(deferred)
 }
 
 fn failed(origin: impl core::fmt::Display, cause: impl core::fmt::Display) -> RunError {
     RunError::Config(format!("autoconfig.first_start: {origin}: {cause}"))
-}
-
-struct ProgressFile(PathBuf);
-
-impl ProgressFile {
-    fn load(&self) -> Result<Option<Progress>, RunError> {
-        match fs::read(&self.0).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)) {
-            Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(None),
-            result => result.map_err(|cause| failed(self.0.display(), cause)),
-        }
-    }
-
-    /// Replaces the file durably; `None` removes it.
-    fn save(&self, progress: Option<&Progress>) -> Result<(), RunError> {
-        let saved = match progress {
-            Some(progress) => replace_file(&self.0, Writers::One, None, |file| {
-                Ok(serde_json::to_writer(file, progress)?)
-            }),
-            None => fs::remove_file(&self.0).and_then(|()| sync_parent(&self.0)),
-        };
-        saved.map_err(|cause| failed(self.0.display(), cause))
-    }
 }

@@ -4,6 +4,7 @@ mod apply;
 mod check;
 mod closing;
 mod late;
+mod script;
 
 use std::sync::Arc;
 
@@ -21,6 +22,7 @@ use crate::error::call_error_with;
 use crate::queue_managers::LocalQueueManager;
 
 pub(crate) use closing::CheckIdle;
+pub(super) use script::Subset;
 
 /// The position and the answer of each command that is refused.
 pub(crate) type Refusals = Vec<(usize, Answer)>;
@@ -91,7 +93,7 @@ impl From<ProposeError> for Failure {
 impl<'a> PlanCall<'a> {
     /// Finds what [`Self::apply`] would refuse now, and changes nothing.
     pub(crate) async fn check(&self) -> Result<(), Failure> {
-        let (checked, mut refusals) = Box::pin(check::run(self, true)).await?;
+        let (checked, mut refusals) = Box::pin(check::run(self, check::Purpose::DryRun)).await?;
         refusals.extend(Box::pin(checked.late_refusals(self)).await);
         Failure::unless_empty(refusals)?;
         // Before that, the commands run one by one, however many they are.

@@ -66,6 +66,14 @@ impl CommandServer {
         &self.replication
     }
 
+    /// True for the first caller since the node started, who then runs the queue manager's scripts.
+    pub(crate) fn claim_autoconfig(&self, name: &QueueManagerName) -> bool {
+        let mut all = self.reports.write().unwrap_or_else(PoisonError::into_inner);
+        let is_first = !all.contains_key(name);
+        all.entry(name.clone()).or_default();
+        is_first
+    }
+
     /// The scripts that are run at the start were run.
     pub(crate) fn configured(&self, name: &QueueManagerName, reports: Vec<ScriptReport>) {
         let mut all = self.reports.write().unwrap_or_else(PoisonError::into_inner);

@@ -13,6 +13,7 @@ use tonic::{Request, Response, Status, Streaming};
 use crate::backup::{self, BackupResults};
 use crate::commands::order_keys::ReserveKeyIndex;
 use crate::commands::plan::CheckIdle;
+use crate::commands::stages::RunStage;
 use crate::commands::{CommandServer, members};
 use crate::dynamic_queues::FindDynamic;
 use crate::engine_thread::handle::{stopping, unexpected};
@@ -85,6 +86,7 @@ async fn answer(
         PauseCall::KIND => serve(body, |call: PauseCall| call.answer(&local.handle)).await,
         AskUse::KIND => serve(body, |call: AskUse| call.answer(&local.handle)).await,
         CheckIdle::KIND => serve(body, |call: CheckIdle| call.answer(&local.handle)).await,
+        RunStage::KIND => serve(body, |call: RunStage| call.answer(server, local)).await,
         ReserveKeyIndex::KIND => {
             let memory = server.host().memory();
             serve(body, |call: ReserveKeyIndex| {

@@ -7,7 +7,7 @@ use ferrymq_types::ReasonCode;
 use tokio::sync::MutexGuard;
 use tokio_util::sync::CancellationToken;
 
-use super::check::{self, Checked, Needs};
+use super::check::{self, Checked, Needs, Purpose};
 use super::{Failure, PlanCall};
 use crate::commands::{Executor, attempts, note};
 
@@ -45,7 +45,7 @@ async fn check_and_commit(
     abandoned: &CancellationToken,
 ) -> Result<Vec<OperatorMessage>, Failure> {
     let executor = call.executor();
-    let checked = abandoned.run_until_cancelled(Box::pin(check::run(call, false)));
+    let checked = abandoned.run_until_cancelled(Box::pin(check::run(call, Purpose::Apply)));
     let (mut checked, refusals) = checked.await.ok_or_else(given_up)??;
     Failure::unless_empty(refusals)?;
     let Some(entry) = checked.entry.clone()? else {
@@ -118,7 +118,7 @@ async fn commit(executor: &Executor<'_>, entry: &Plan, checked: &Checked) -> Res
 }
 
 /// The definitions have changed by now, so a failure is only a warning.
-async fn follow_up(executor: &Executor<'_>, needs: &Needs) -> Vec<OperatorMessage> {
+pub(super) async fn follow_up(executor: &Executor<'_>, needs: &Needs) -> Vec<OperatorMessage> {
     let mut remarks = Vec::new();
     let unfinished = |step: &str, cause: String| OperatorMessage {
         id: "FMQ8307W",

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use ferrymq_engine::FALLBACK_QUEUE;
 use ferrymq_metadata::{Dependency, Plan, PlanWriter, Preconditions, ProposeError};
-use ferrymq_mqsc::{Answer, Statement};
+use ferrymq_mqsc::{Answer, Statement, definitions};
 use ferrymq_objects::{
     Action, Applied, CommandError, DefinitionKey, Definitions, DeleteKind, KeptKind, KeptName,
     ObjectKind, QueueManager, RETAINED_QUEUE,
@@ -21,7 +21,7 @@ use crate::commands::in_use::{self, Resting};
 use crate::commands::members::ChangeContext;
 use crate::commands::topics::SUBSCRIPTION;
 use crate::commands::{
-    Executor, attempts, dead_letters, managed_queues, not_proposed, rights, topics,
+    Executor, attempts, changed_object, dead_letters, managed_queues, not_proposed, rights, topics,
 };
 use crate::ids;
 use crate::memory::PlanRun;
@@ -43,6 +43,12 @@ pub(super) struct Checked {
 impl Checked {
     pub(super) fn preconditions(&self, me: &QueueManagerName) -> Preconditions {
         Preconditions::new(&self.before, me, self.needs.dependencies.keys().cloned())
+    }
+
+    /// Whether the definitions of `me` end as they began.
+    pub(super) fn is_unchanged(&self, me: &QueueManagerName) -> bool {
+        let own = |all: &Definitions| all.queue_managers.get(me).map(|it| definitions(it));
+        own(&self.before) == own(&self.after)
     }
 
     pub(super) async fn late_refusals(&self, call: &PlanCall<'_>) -> Refusals {
@@ -110,11 +116,20 @@ impl Needs {
     }
 }
 
-/// A dry run neither reserves the memory for a new `ORDERKEY` nor claims the names of subscriptions.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    Apply,
+    /// It neither reserves the memory for a new `ORDERKEY` nor claims the names of subscriptions.
+    DryRun,
+    /// A dry run in which a subscription must keep its topic after each command, as when they run one by one.
+    Script,
+}
+
 pub(super) async fn run(
     call: &PlanCall<'_>,
-    is_dry_run: bool,
+    purpose: Purpose,
 ) -> Result<(Checked, Refusals), Failure> {
+    let is_dry_run = purpose != Purpose::Apply;
     let executor = call.executor();
     // The fence of a closed queue must come after it.
     let seen = call
@@ -137,9 +152,11 @@ pub(super) async fn run(
         .map_err(|it| Failure::whole(it.reason, "the system has no random numbers"))?;
     let mut check = Check {
         definitions: Definitions::clone(&before),
+        all_before: before.clone(),
         before: own(&executor, &before).map_err(|answer| Failure::at(0, *answer))?,
         executor,
         seen,
+        purpose,
         run: PlanRun::new(u64::from_be_bytes(number), is_dry_run),
         entry: PlanWriter::new()?,
         change: ChangeContext::new(),
@@ -174,6 +191,9 @@ fn own(executor: &Executor<'_>, all: &Definitions) -> Result<Arc<QueueManager>, 
 
 fn read(text: &str) -> Result<(Statement, Action), Box<Answer>> {
     let statement = ferrymq_mqsc::parse(text).map_err(|error| Answer::syntax(text, &error))?;
+    if let Statement::NotSupported { what } = &statement {
+        return Err(Answer::not_supported(what).into());
+    }
     let purges = matches!(statement, Statement::Delete { purge: true, .. });
     let action = statement.action().filter(|_| !purges);
     let action = action.ok_or_else(|| Answer::not_supported("this command in a plan"))?;
@@ -204,10 +224,12 @@ fn refuse(refusal: Option<Answer>) -> Result<(), Box<Answer>> {
 
 struct Check<'a> {
     executor: Executor<'a>,
+    all_before: Arc<Definitions>,
     before: Arc<QueueManager>,
     /// With the commands that have passed so far.
     definitions: Definitions,
     seen: u64,
+    purpose: Purpose,
     run: PlanRun,
     entry: PlanWriter,
     change: Arc<ChangeContext>,
@@ -255,6 +277,11 @@ impl Check<'_> {
         if new_queue(&action).is_some_and(|name| name.as_str() == FALLBACK_QUEUE) {
             refuse(Box::pin(executor.change_dynamic(&action)).await)?;
         }
+        if self.purpose == Purpose::Script
+            && changed_object(&action).is_some_and(|(kind, _)| kind != SUBSCRIPTION)
+        {
+            refuse(Box::pin(executor.topic_in_use(&action, definitions)).await)?;
+        }
         let is_dynamic =
             sets_retained_queue(&action) && executor.is_dynamic(RETAINED_QUEUE).await?.is_some();
         let subscription = Box::pin(executor.wanted_terms(&action, &objects)).await?;
@@ -292,6 +319,16 @@ impl Check<'_> {
             });
         }
         all
+    }
+
+    /// An object that the plan itself defines is not in use, and cannot be closed.
+    fn existed(&self, object: &Closable) -> bool {
+        let joined = self.members_of_joined_cluster().into_iter();
+        let joined =
+            joined.filter_map(|it| self.all_before.queue_managers.get(&it.attributes.name));
+        joined
+            .chain([&self.before])
+            .any(|it| object.id(it).is_some())
     }
 
     fn refusal(&self, error: &CommandError) -> Answer {
@@ -337,28 +374,33 @@ impl Check<'_> {
                 .others(definitions, action, name)
                 .in_plan(self.change.clone())
         };
-        let mut later = |check| {
-            self.needs.late.add(position, check);
+        let later = |needs: &mut Needs, check| {
+            needs.late.add(position, check);
             Ok(())
         };
         let queue = match (in_use::needed(objects, action), action) {
             (Some(Resting::Queue(queue)), _) => queue,
             (Some(Resting::Channel(name)), _) => {
-                return later(LateCheck::ChannelResolved(
-                    name.to_string(),
-                    others(name.as_str()),
-                ));
+                return later(
+                    &mut self.needs,
+                    LateCheck::ChannelResolved(name.to_string(), others(name.as_str())),
+                );
             }
             (None, Action::Delete { kind, name } | Action::DeleteAlone { kind, name }) => {
                 match (kind, QueueName::new(name)) {
                     (DeleteKind::Channel, _) => {
-                        if let Some(sender) = Closable::sender(objects, name) {
+                        if let Some(sender) =
+                            Closable::sender(objects, name).filter(|it| self.existed(it))
+                        {
                             self.needs.idle.add(position, sender, others(name));
                         }
-                        return later(LateCheck::ChannelUnused(name.clone(), others(name)));
+                        return later(
+                            &mut self.needs,
+                            LateCheck::ChannelUnused(name.clone(), others(name)),
+                        );
                     }
                     (DeleteKind::Kind(SUBSCRIPTION), _) => {
-                        return later(LateCheck::Publications(name.clone()));
+                        return later(&mut self.needs, LateCheck::Publications(name.clone()));
                     }
                     (DeleteKind::Kind(ObjectKind::LocalQueue), Ok(queue)) => queue,
                     (DeleteKind::Kind(_), _) => return Ok(()),
@@ -373,9 +415,9 @@ impl Check<'_> {
             executor.check_idle(&queue, &others).await?;
             return Err(Answer::failed(ReasonCode::OBJECT_IN_USE, queue.as_str()).into());
         }
-        self.needs
-            .idle
-            .add(position, Closable::Queue(queue), others);
+        if let Some(queue) = Some(Closable::Queue(queue)).filter(|it| self.existed(it)) {
+            self.needs.idle.add(position, queue, others);
+        }
         Ok(())
     }
 }

@@ -1,0 +1,180 @@
+//! Runs the definitions of a startup script as a plan. Unlike in other plans, the remaining commands may apply when one is refused.
+
+use std::collections::BTreeMap;
+
+use ferrymq_metadata::{PROPOSED_TOGETHER_MAX, ProposeError};
+use ferrymq_mqsc::{Answer, Statement, is_interruption, parse, without_secrets};
+use ferrymq_objects::{Command, OperatorMessage};
+use ferrymq_proto::status::CallError;
+use ferrymq_types::ReasonCode;
+use tracing::warn;
+
+use super::check::{self, Checked, Purpose};
+use super::{Failure, PlanCall, Refusals, apply};
+use crate::commands::{EVERYTHING, Executor, note, run_all};
+use crate::error::call_error_with;
+
+/// Members that start together run the same scripts, and each one that commits makes the others repeat.
+const CONFLICTS_MAX: usize = 64;
+
+impl Executor<'_> {
+    /// Applies the commands that are not refused, or none if a refusal `is_fatal`. Returns the refusals.
+    pub(in crate::commands) async fn apply_accepted(
+        &self,
+        commands: &Subset,
+        is_fatal: &(impl Fn(usize, &Answer) -> bool + Sync),
+    ) -> Result<Refusals, CallError> {
+        if commands.positions.is_empty() {
+            return Ok(Vec::new());
+        }
+        let (mut excluded, mut conflicts) = (BTreeMap::new(), 0..CONFLICTS_MAX);
+        loop {
+            let refusals = match Box::pin(self.try_accepted(commands, &excluded, is_fatal)).await {
+                Ok(refusals) => return Ok(refusals),
+                Err(Failure::Whole(error)) => return Err(error),
+                Err(Failure::Refused(refusals)) => refusals,
+            };
+            let conflict = refusals
+                .iter()
+                .find(|(_, it)| it.reason == ReasonCode::CHANGED_MEANWHILE);
+            match conflict {
+                None => excluded.extend(refusals),
+                Some(_) if conflicts.next().is_some() => {}
+                Some((_, it)) => return Err(call_error_with(it.reason, it.lines.join(" "))),
+            }
+        }
+    }
+
+    /// [`Failure::Refused`] asks for another attempt without those commands, because later ones were checked as if they had run.
+    async fn try_accepted(
+        &self,
+        commands: &Subset,
+        excluded: &BTreeMap<usize, Answer>,
+        is_fatal: &(impl Fn(usize, &Answer) -> bool + Sync),
+    ) -> Result<Refusals, Failure> {
+        // A node that has just started may be behind.
+        let current = Box::pin(self.server.host().metadata().current()).await;
+        current.map_err(|error| Failure::whole(error.reason(), error.to_string()))?;
+
+        let candidates = commands.without(excluded);
+        let call = candidates.call(self);
+        let (checked, mut refusals) = Box::pin(check::run(&call, Purpose::Script)).await?;
+        refusals.extend(Box::pin(checked.late_refusals(&call)).await);
+        let (late, early): (Refusals, Refusals) = refusals
+            .into_iter()
+            .partition(|(position, _)| checked.needs.positions.binary_search(position).is_ok());
+        Failure::unless_empty(candidates.renumber(late))?;
+
+        let mut refused = excluded.clone();
+        refused.extend(candidates.renumber(early));
+        if !refused.iter().any(|(position, it)| is_fatal(*position, it)) {
+            let accepted = commands.without(&refused);
+            let failed = match Box::pin(accepted.call(self).commit(checked)).await {
+                Err(Failure::Refused(late)) => Err(Failure::Refused(accepted.renumber(late))),
+                other => other,
+            };
+            refused.extend(accepted.renumber(failed?));
+        }
+        for (position, command) in commands.numbered() {
+            if let Some(answer) = refused.get(&position) {
+                let (shown, _) = without_secrets(command);
+                note(self.local, self.who, &shown, answer.reason);
+            }
+        }
+        Ok(Vec::from_iter(refused))
+    }
+}
+
+impl PlanCall<'_> {
+    /// Returns the commands that failed although others were applied.
+    async fn commit(&self, checked: Checked) -> Result<Refusals, Failure> {
+        let obstacle = if checked.after.command_version < Command::VERSION_OF_PLANS {
+            "the upgrade is not confirmed"
+        } else if matches!(checked.entry, Err(ProposeError::TooLarge { .. })) {
+            "they exceed the size of a plan"
+        } else {
+            drop(checked);
+            self.log_warnings(&self.apply(&self.local.handle.ended()).await?);
+            return Ok(Vec::new());
+        };
+        let name = self.local.handle.name();
+        let deletes = |it: &String| matches!(parse(it), Ok(Statement::Delete { .. }));
+        // Even a script that ends where it began may pass through states that expose messages.
+        if checked.is_unchanged(name) && !self.commands.iter().any(deletes) {
+            self.log_warnings(&apply::follow_up(&self.executor(), &checked.needs).await);
+            return Ok(Vec::new());
+        }
+        drop(checked);
+        let cluster = self.local.handle.objects().attributes.uniform_cluster();
+        if self.commands.len() > 1 && (cluster.is_some() || self.local.handle.is_replicated()) {
+            warn!(id = "FMQ9104W", qmgr = %name, "the definitions of the startup scripts take effect one by one, because {obstacle}");
+        }
+        Box::pin(self.run_one_by_one()).await
+    }
+
+    async fn run_one_by_one(&self) -> Result<Refusals, Failure> {
+        let mut answers = Vec::with_capacity(self.commands.len());
+        for some in self.commands.chunks(PROPOSED_TOGETHER_MAX) {
+            let batch = run_all(self.server, self.local, some, self.who, None, self.seen);
+            for answer in Box::pin(batch).await {
+                if is_interruption(answer.reason) {
+                    return Err(Failure::whole(answer.reason, answer.lines.join(" ")));
+                }
+                answers.push(answer);
+            }
+        }
+        let numbered = answers.into_iter().enumerate();
+        Ok(numbered.filter(|(_, it)| !it.is_done()).collect())
+    }
+
+    fn log_warnings(&self, remarks: &[OperatorMessage]) {
+        for remark in remarks.iter().filter(|it| it.id.ends_with('W')) {
+            warn!(id = "FMQ9106W", qmgr = %self.local.handle.name(), "startup scripts: {remark}");
+        }
+    }
+}
+
+/// Some commands of a script, and their positions in it.
+#[derive(Default)]
+pub(in crate::commands) struct Subset {
+    positions: Vec<usize>,
+    commands: Vec<String>,
+}
+
+impl Subset {
+    pub(in crate::commands) fn push(&mut self, position: usize, command: &str) {
+        self.positions.push(position);
+        self.commands.push(command.to_owned());
+    }
+
+    fn numbered(&self) -> impl Iterator<Item = (usize, &String)> {
+        self.positions.iter().copied().zip(&self.commands)
+    }
+
+    fn without(&self, refused: &BTreeMap<usize, Answer>) -> Self {
+        let mut rest = Self::default();
+        for (position, command) in self.numbered().filter(|(it, _)| !refused.contains_key(it)) {
+            rest.push(position, command);
+        }
+        rest
+    }
+
+    fn call<'a>(&'a self, executor: &Executor<'a>) -> PlanCall<'a> {
+        PlanCall {
+            server: executor.server,
+            local: executor.local,
+            commands: &self.commands,
+            who: executor.who,
+            asker: None,
+            seen: EVERYTHING,
+        }
+    }
+
+    /// Turns positions in the subset into positions in the script.
+    fn renumber(&self, mut refusals: Refusals) -> Refusals {
+        for (position, _) in &mut refusals {
+            *position = self.positions.get(*position).copied().unwrap_or_default();
+        }
+        refusals
+    }
+}

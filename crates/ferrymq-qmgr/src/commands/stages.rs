@@ -1,0 +1,285 @@
+//! Runs the next stage of a queue manager's startup scripts, on the node where it is active (ADR 31).
+//!
+//! A stage is either one command that acts on messages or channels, or all definitions up to the next such command.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ferrymq_engine::Failure;
+use ferrymq_mqsc::{Answer, Statement, is_interruption, parse};
+use ferrymq_objects::{DeleteKind, KeptKind, KeptName, ObjectKind, RETAINED_QUEUE};
+use ferrymq_types::{QueueName, ReasonCode, mqrccf};
+use futures::FutureExt as _;
+use serde::{Deserialize, Serialize};
+
+use super::plan::{Refusals, Subset};
+use super::topics::SUBSCRIPTION;
+use super::{CommandServer, EVERYTHING, Executor, MISSING, run};
+use crate::engine_thread::handle::{stopping, unexpected};
+use crate::queue_managers::LocalQueueManager;
+use crate::replication::MemberCall;
+
+/// The author of the commands, for the log and the account.
+const WHO: &str = "autoconfig";
+
+const ALREADY_EXISTS: [ReasonCode; 3] = [
+    mqrccf::OBJECT_ALREADY_EXISTS,
+    mqrccf::CHANNEL_ALREADY_EXISTS,
+    mqrccf::CHLAUTH_ALREADY_EXISTS,
+];
+
+/// What a refused command means for the others.
+#[derive(Clone, Copy, PartialEq, prost::Message)]
+pub(crate) struct Rules {
+    /// Nothing else of its stage is applied, and no later stage runs.
+    #[prost(bool, tag = "1")]
+    pub(crate) is_strict: bool,
+    /// A command that needs a newer command version is exempt from `is_strict`.
+    #[prost(bool, tag = "2")]
+    pub(crate) defers: bool,
+    /// The commands may have run before, so finding their result is no failure.
+    #[prost(bool, tag = "3")]
+    pub(crate) is_repeat: bool,
+}
+
+impl Rules {
+    pub(crate) fn is_fatal(self, reason: ReasonCode) -> bool {
+        self.is_strict && !(self.defers && reason == ReasonCode::NODES_TOO_OLD)
+    }
+
+    fn is_failure(self, command: Option<&String>, reason: ReasonCode) -> bool {
+        match command.map(|it| parse(it)) {
+            Some(Ok(Statement::Delete { ignore_state, .. })) => {
+                let is_replaced = self.is_repeat && reason == mqrccf::OBJECT_WRONG_TYPE;
+                !(is_replaced || ((ignore_state || self.is_repeat) && MISSING.contains(&reason)))
+            }
+            _ => !(self.is_repeat && ALREADY_EXISTS.contains(&reason)),
+        }
+    }
+}
+
+#[derive(Clone, PartialEq, Serialize, Deserialize, prost::Message)]
+pub(crate) struct Refusal {
+    #[prost(uint32, tag = "1")]
+    reason: u32,
+    #[prost(string, repeated, tag = "2")]
+    pub(crate) lines: Vec<String>,
+}
+
+impl Refusal {
+    pub(crate) const fn new(reason: ReasonCode, lines: Vec<String>) -> Self {
+        let reason = reason.get();
+        Self { reason, lines }
+    }
+
+    pub(crate) const fn reason(&self) -> ReasonCode {
+        ReasonCode::new(self.reason)
+    }
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct StageResult {
+    /// The commands of the stage. 0 for a `MOVE` that has found its target empty, and is to be sent again with `TYPE(ADD)`.
+    #[prost(uint32, tag = "1")]
+    pub(crate) length: u32,
+    /// By position.
+    #[prost(btree_map = "uint32, message", tag = "2")]
+    pub(crate) refusals: BTreeMap<u32, Refusal>,
+}
+
+/// [`run_stage`] for a node whose replica is no longer the active one.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct RunStage {
+    #[prost(string, repeated, tag = "1")]
+    pub(crate) commands: Vec<String>,
+    #[prost(message, required, tag = "2")]
+    pub(crate) rules: Rules,
+}
+
+impl MemberCall for RunStage {
+    const KIND: &'static str = "run-stage";
+    const TIMEOUT: Duration = Duration::from_secs(600);
+    type Reply = StageResult;
+}
+
+impl RunStage {
+    /// The stage finishes even if the caller leaves, so that no queue stays closed.
+    pub(crate) async fn answer(
+        self,
+        server: &Arc<CommandServer>,
+        local: LocalQueueManager,
+    ) -> Result<StageResult, Failure> {
+        let owner = server.clone();
+        let stage = async move { run_stage(&owner, &local, &self.commands, self.rules).await };
+        let task = server.host().tasks().spawn(stage);
+        task.await.map_err(|_| unexpected())?
+    }
+}
+
+/// Runs the first stage of `commands`.
+///
+/// # Errors
+/// The stage was interrupted, and may or may not have taken effect.
+pub(crate) async fn run_stage(
+    server: &Arc<CommandServer>,
+    local: &LocalQueueManager,
+    commands: &[String],
+    rules: Rules,
+) -> Result<StageResult, Failure> {
+    let executor = Executor {
+        server,
+        local,
+        who: WHO,
+        asker: None,
+        seen: u64::MAX,
+    };
+    let (length, mut refusals) = executor.run_stage(commands, rules).boxed().await?;
+    if let Some((_, it)) = refusals.iter().find(|(_, it)| is_interruption(it.reason)) {
+        return Err(it.reason.into());
+    }
+    if !refusals.is_empty() && !local.handle.await_earlier_jobs().await {
+        return Err(stopping());
+    }
+    refusals.retain(|(position, it)| rules.is_failure(commands.get(*position), it.reason));
+    let number = |it| u32::try_from(it).unwrap_or(u32::MAX);
+    let refusals = refusals
+        .into_iter()
+        .map(|(position, it)| (number(position), Refusal::new(it.reason, it.lines)));
+    Ok(StageResult {
+        length: number(length),
+        refusals: refusals.collect(),
+    })
+}
+
+enum Order {
+    InPlan,
+    /// No later definition depends on it.
+    AfterPlan,
+    /// It is a stage of its own.
+    Alone,
+}
+
+impl Executor<'_> {
+    async fn run_stage(
+        &self,
+        commands: &[String],
+        rules: Rules,
+    ) -> Result<(usize, Refusals), Failure> {
+        if let Some(Ok(Statement::MoveQueue { to, add: false, .. })) =
+            commands.first().map(|it| parse(it))
+        {
+            let refusal = self.refusal_unless_empty(&to).await;
+            return Ok(refusal.map_or((0, Vec::new()), |it| (1, vec![(0, it)])));
+        }
+        let (mut planned, mut others) = (Subset::default(), Vec::new());
+        let mut length = 0;
+        for (position, command) in commands.iter().enumerate() {
+            let order = Box::pin(self.order(command)).await?;
+            match order {
+                Order::InPlan => planned.push(position, command),
+                Order::Alone if position > 0 => break,
+                Order::Alone | Order::AfterPlan => others.push((position, command)),
+            }
+            length = position.saturating_add(1);
+            if matches!(order, Order::Alone) {
+                break;
+            }
+        }
+        let is_fatal = |position: usize, it: &Answer| {
+            is_interruption(it.reason)
+                || (rules.is_fatal(it.reason)
+                    && rules.is_failure(commands.get(position), it.reason))
+        };
+        let applied = Box::pin(self.apply_accepted(&planned, &is_fatal)).await;
+        let mut refusals = applied.map_err(|error| error.reason)?;
+        for (position, command) in others {
+            if refusals
+                .iter()
+                .any(|(position, it)| is_fatal(*position, it))
+            {
+                break;
+            }
+            let answer =
+                Box::pin(run(self.server, self.local, command, WHO, None, EVERYTHING)).await;
+            if !answer.is_done() {
+                refusals.push((position, answer));
+            }
+        }
+        Ok((length, refusals))
+    }
+
+    /// Dynamic queues and the subscriptions of applications are no definitions, so a plan cannot change them.
+    async fn order(&self, command: &str) -> Result<Order, Failure> {
+        let Ok(statement) = parse(command) else {
+            return Ok(Order::InPlan);
+        };
+        let in_plan_if = |is_defined| {
+            if is_defined {
+                Order::InPlan
+            } else {
+                Order::Alone
+            }
+        };
+        Ok(match statement {
+            Statement::Delete { purge: true, .. }
+            | Statement::MoveQueue { .. }
+            | Statement::ClearQueue { .. }
+            | Statement::ClearTopic { .. }
+            | Statement::StopChannel { .. }
+            | Statement::ResetChannel { .. }
+            | Statement::ResolveChannel { .. }
+            | Statement::StopConnection { .. }
+            | Statement::StopListener { .. }
+            | Statement::Suspension { .. }
+            | Statement::RemoveFromCluster { .. } => Order::Alone,
+            Statement::Alter { name, .. } if name == RETAINED_QUEUE => Order::InPlan,
+            Statement::Alter {
+                kind: ObjectKind::LocalQueue,
+                name,
+                ..
+            }
+            | Statement::Delete {
+                kind: DeleteKind::Kind(ObjectKind::LocalQueue),
+                name,
+                ..
+            } => {
+                let unknown = QueueName::new(&name)
+                    .ok()
+                    .filter(|it| self.objects().queue(it).is_none());
+                match unknown {
+                    Some(queue) => {
+                        in_plan_if(self.dynamic_queues(Some(vec![queue])).await?.is_empty())
+                    }
+                    None => Order::InPlan,
+                }
+            }
+            Statement::Delete {
+                kind: DeleteKind::Kind(SUBSCRIPTION),
+                name,
+                ..
+            } => {
+                let name = KeptName::new(KeptKind::Subscription, &name);
+                in_plan_if(name.is_ok_and(|it| self.objects().kept.contains_key(&it)))
+            }
+            Statement::Define { .. }
+            | Statement::Alter { .. }
+            | Statement::AlterQueueManager { .. }
+            | Statement::Delete { .. }
+            | Statement::ChangeAuthorities { .. }
+            | Statement::SetChannelRule { .. }
+            | Statement::NotSupported { .. } => Order::InPlan,
+            Statement::Display(_)
+            | Statement::DisplayAuthorities(_)
+            | Statement::DisplayRights(_)
+            | Statement::CheckChannel { .. }
+            | Statement::StartListener { .. }
+            | Statement::StartChannel { .. }
+            | Statement::PingChannel { .. }
+            | Statement::PingQueueManager
+            | Statement::RefreshSecurity
+            | Statement::RefreshCluster
+            | Statement::End => Order::AfterPlan,
+        })
+    }
+}

@@ -1,0 +1,95 @@
+//! Startup scripts that are interrupted, or that run before every command version is enabled.
+
+use ferrymq_tests::command_line::{Home, assert_has};
+
+use super::shell::{self, repository};
+
+/// `serve` fails if the node ends before it is ready.
+const NODE: &str = r#"
+    cat >node.toml <<END
+node = { name = "one", data_dir = "data", qmgrs = ["QM1"] }
+listen = { mq = "127.0.0.1:$port" }
+storage = { max_message = "1MiB", segment = "2MiB", journal = "8MiB" }
+autoconfig = { mqsc = ["start.mqsc"], strict = true }
+END
+    export FERRYMQ_URL=http://127.0.0.1:$port
+    ulimit -c 0
+    serve() {
+        : >log
+        ferrymq serve --config node.toml >>log 2>&1 &
+        until grep -q FMQ9043I log; do kill -0 $! || { tail -1 log >&2; return 1; }; sleep 0.05; done
+    }
+    stop() { kill -9 $! || true; wait $! || true; }
+"#;
+
+#[test]
+fn regression_a_script_continues_after_a_crash_at_any_write() {
+    let script = r#"
+        echo 'DEFINE QLOCAL(OLD)' >start.mqsc
+        serve
+        seq 600 | ferrymq put OLD --lines --persistent
+        stop
+        mv data before
+        cat >script <<END
+DEFINE QLOCAL(NEW) REPLACE
+CLEAR QLOCAL(NEW)
+MOVE QLOCAL(OLD) TOQLOCAL(NEW)
+DELETE QLOCAL(OLD) PURGE
+DEFINE QALIAS(OLD) TARGET(NEW)
+END
+        crash() { rm -rf data; cp -a before data; cp script start.mqsc; ! FERRYMQ_CRASH_AT=$1 serve; }
+        finish() { serve; ferrymq get OLD --count all --lines | cmp - <(seq 600); ferrymq mqsc -q -e 'DISPLAY QALIAS(OLD)'; stop; }
+        for point in move.after_page raft.before_append raft.before_apply; do
+            hit=1
+            while crash $point:$hit; do finish; hit=$((hit + 1)); done
+            stop
+            [ $hit -gt 2 ]
+        done
+
+        crash move.after_page
+        sed -i /CLEAR/d start.mqsc
+        finish
+        ls data
+    "#;
+    let files = shell::run(&Home::new(), &format!("{NODE}{script}"));
+    assert!(!files.contains("autoconfig"), "{files}");
+}
+
+#[test]
+fn before_an_upgrade_is_confirmed_only_a_script_that_changes_something_runs() {
+    let data = repository("tests/fixtures/release-47023ef/node.tar.gz");
+    let script = r#"
+        cat >start.mqsc <<END
+DEFINE CHANNEL(SHOP) CHLTYPE(SVRCONN) REPLACE
+ALTER CHANNEL(SHOP) CHLTYPE(SVRCONN) MCAUSER('shop')
+END
+        for commands in 2 0; do
+            serve
+            [ $(grep -c 'CHANNEL(SHOP)' log) = $commands ]
+            ferrymq mqsc -e 'DISPLAY CHANNEL(SHOP) MCAUSER'
+            stop
+        done
+    "#;
+    let script = format!("tar xzf '{}'{NODE}{script}", data.display());
+    let out = shell::run(&Home::new(), &script);
+    assert_eq!(out.matches("MCAUSER(shop)").count(), 2, "{out}");
+}
+
+#[test]
+fn regression_a_first_start_does_not_serve_without_a_deferred_restriction() {
+    let script = r#"
+        ferrymq init c --nodes 3 --port $port >/dev/null
+        elect_after 2s c
+        echo "SET AUTHREC PROFILE('pay-slips') OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(NONE)" >>c/node1/objects.mqsc
+        serve() { ferrymq serve --config c/node$1/ferrymq.toml >$1.log 2>&1 & }
+        serve 2; serve 1
+        eventually 'grep FMQ9101W 1.log && grep FMQ9043I 2.log'
+        serve 3
+        eventually 'grep FMQ9043I 1.log'
+        grep -o 'FMQ9108W\|FMQ9100I\|FMQ9043I' 1.log
+    "#;
+    assert_has(
+        &shell::run(&Home::new(), script),
+        "FMQ9108W\nFMQ9100I\nFMQ9043I",
+    );
+}
