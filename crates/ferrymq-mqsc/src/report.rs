@@ -218,7 +218,8 @@ impl Answer {
             text.push_str(&format!(" {held} locked {} not moved.", subject(held)));
         }
         let Some((count, reason)) = refused else {
-            return Self::done("FMQ8052I", &text);
+            let remark = (held > 0).then(|| OperatorMessage { id: "FMQ8318W", text: "Locked messages return to the queue after a backout. Repeat the command with TYPE(ADD) then.".to_owned() });
+            return Self::done("FMQ8052I", &text).with_remarks(remark.as_slice());
         };
         text.push_str(&format!(
             " {count} could not be moved; the first failed with {reason}."

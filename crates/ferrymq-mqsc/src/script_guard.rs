@@ -29,8 +29,8 @@ impl ScriptGuard {
     /// Takes the answer to a command.
     pub fn note(&mut self, command: &str, reason: ReasonCode, lines: &[String]) {
         let has = |id| lines.iter().any(|line| line.starts_with(id));
-        // A MOVE covers only one member of a uniform cluster.
-        let is_complete = reason == ReasonCode::NONE && !has("FMQ9760W");
+        // A MOVE leaves locked messages, and those on the other members of a uniform cluster.
+        let is_complete = reason == ReasonCode::NONE && !has("FMQ8318W") && !has("FMQ9760W");
         if is_complete && self.unmoved.is_empty() {
             return;
         }
@@ -50,13 +50,21 @@ impl ScriptGuard {
         }
     }
 
+    /// Whether a change was interrupted.
+    #[must_use]
+    pub const fn is_interrupted(&self) -> bool {
+        self.interruption.is_some()
+    }
+
     /// The answer to a command that must not run.
     #[must_use]
     pub fn refusal(&self, command: &str) -> Option<Answer> {
         if self.interruption.is_none() && self.unmoved.is_empty() {
             return None;
         }
-        let statement = parse(command).ok().filter(is_change)?;
+        let statement = parse(command)
+            .ok()
+            .filter(|it| is_change(it) || matches!(it, Statement::StartChannel { .. }))?;
         let (reason, text) = if let Some(reason) = self.interruption {
             let text = format!(
                 "Not run, because an earlier change was interrupted ({reason}). Check that one, and repeat the script from there."
@@ -115,16 +123,18 @@ mod tests {
     #[test]
     fn only_commands_that_depend_on_a_failure_are_refused() {
         let (done, full) = (ReasonCode::NONE, ReasonCode::Q_FULL);
+        let locked = Answer::queue_moved(1, 1, None);
         let absent = ReasonCode::Q_MGR_NOT_AVAILABLE;
         for (earlier, count) in [
             (vec![(MOVE, done, "")], 0),
             (vec![(MOVE, full, "")], 2),
             (vec![(MOVE, done, "FMQ9760W")], 2),
+            (vec![(MOVE, done, locked.lines[1].as_str())], 2),
             (vec![(MOVE, full, ""), (MOVE, done, "")], 0),
-            (vec![(MOVE, ReasonCode::STOPPING, "")], 5),
-            (vec![(LATER[4], ReasonCode::NO_QUORUM, "")], 5),
-            (vec![(LATER[4], ReasonCode::IN_DOUBT, "")], 5),
-            (vec![(LATER[2], absent, "AMQ8146E")], 5),
+            (vec![(MOVE, ReasonCode::STOPPING, "")], 6),
+            (vec![(LATER[4], ReasonCode::NO_QUORUM, "")], 6),
+            (vec![(LATER[4], ReasonCode::IN_DOUBT, "")], 6),
+            (vec![(LATER[2], absent, "AMQ8146E")], 6),
             (vec![(LATER[2], absent, "FMQ9661E")], 0),
             (vec![(LATER[6], absent, "AMQ8146E")], 0),
         ] {

@@ -1,6 +1,7 @@
 //! Scripts of MQSC that are run at each start of a queue manager, so that its definitions can be files that somebody else brings.
 
 mod first_start;
+mod moves;
 mod progress_file;
 pub(crate) mod runner;
 

@@ -1,6 +1,7 @@
 //! Startup scripts that are interrupted, or that run before every command version is enabled.
 
-use ferrymq_tests::command_line::{Home, assert_has};
+use ferrymq_tests::cluster::Nodes;
+use ferrymq_tests::command_line::{Home, assert_has, check};
 
 use super::shell::{self, repository};
 
@@ -41,13 +42,21 @@ END
         finish() { serve; ferrymq get OLD --count all --lines | cmp - <(seq 600); ferrymq mqsc -q -e 'DISPLAY QALIAS(OLD)'; stop; }
         for point in move.after_page raft.before_append raft.before_apply; do
             hit=1
-            while crash $point:$hit; do finish; hit=$((hit + 1)); done
+            while crash $point:$hit; do
+                wait $! || [ $? = 134 ]
+                # The log's last write may come after the script has ended.
+                if grep -q QALIAS log && [ ! -e data/autoconfig-stage.QM1.json ]; then break; fi
+                finish
+                hit=$((hit + 1))
+            done
             stop
             [ $hit -gt 2 ]
         done
 
         crash move.after_page
-        sed -i /CLEAR/d start.mqsc
+        echo 'ALTER QLOCAL(LATE) MAXDEPTH(1)' >>start.mqsc
+        serve && exit 1
+        sed -i 's/ALTER/DEFINE/; s/TOQLOCAL(NEW)/& TYPE(ADD)/' start.mqsc
         finish
         ls data
     "#;
@@ -83,7 +92,7 @@ fn regression_a_first_start_does_not_serve_without_a_deferred_restriction() {
         echo "SET AUTHREC PROFILE('pay-slips') OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(NONE)" >>c/node1/objects.mqsc
         serve() { ferrymq serve --config c/node$1/ferrymq.toml >$1.log 2>&1 & }
         serve 2; serve 1
-        eventually 'grep FMQ9101W 1.log && grep FMQ9043I 2.log'
+        eventually 'grep FMQ9108W 1.log && grep FMQ9043I 2.log'
         serve 3
         eventually 'grep FMQ9043I 1.log'
         grep -o 'FMQ9108W\|FMQ9100I\|FMQ9043I' 1.log
@@ -92,4 +101,40 @@ fn regression_a_first_start_does_not_serve_without_a_deferred_restriction() {
         &shell::run(&Home::new(), script),
         "FMQ9108W\nFMQ9100I\nFMQ9043I",
     );
+}
+
+#[test]
+fn a_first_start_names_a_restriction_that_needs_a_confirmed_upgrade() {
+    let data = repository("tests/fixtures/release-47023ef/node.tar.gz");
+    let script = r#"
+        sed -i 's/"QM1"/&, "QM2"/; s/mqsc = /first_start = /' node.toml
+        echo "SET AUTHREC PROFILE('pay-slips') OBJTYPE(QUEUE) GROUP('g') AUTHADD(NONE)" >start.mqsc
+        serve || cat log
+        : >start.mqsc
+        serve
+    "#;
+    let script = format!("tar xzf '{}'{NODE}{script}", data.display());
+    assert_has(
+        &shell::run(&Home::new(), &script),
+        "line 1: this command controls access",
+    );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn without_a_majority_a_node_starts_and_reports_the_skipped_commands() {
+    let mut nodes = Nodes::started_for_elections(2).await;
+    nodes.define(1, "DEFINE CHANNEL(IN) CHLTYPE(RCVR)").await;
+    nodes.terminate(2);
+    let script = nodes.path("start.mqsc");
+    std::fs::write(
+        &script,
+        "DEFINE QLOCAL(A)\nSTOP CHANNEL(IN)\nCLEAR QLOCAL(A)",
+    )
+    .unwrap();
+    nodes.configure(1, "autoconfig", &format!("mqsc = ['{}']", script.display()));
+    nodes.expect_logged(&["FMQ9048W"]);
+    nodes.restart(1).await;
+    let (report, _) = check(&nodes.run_line(1, "config autoconfig"), 10);
+    assert_has(&report, "3 commands, 2 failed");
+    assert_eq!(report.matches("FMQ9107E").count(), 2, "{report}");
 }

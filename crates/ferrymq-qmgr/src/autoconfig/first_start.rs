@@ -86,11 +86,11 @@ pub(super) async fn run(
 ) -> Result<(), RunError> {
     let host = server.host();
     if host.config().autoconfig.first_start.is_empty() {
-        return Ok(());
+        return Scripts::FirstStart.file(host, name).remove();
     }
     let file = ProgressFile::new(host, "first-start", name);
     let deferred = match file.load()? {
-        None if !is_new => return Ok(()),
+        None if !is_new => return Scripts::FirstStart.file(host, name).remove(),
         Some(Progress::Deferred(steps)) => steps,
         earlier @ (None | Some(Progress::Started)) => {
             let mut steps = steps(server, name)?;
@@ -108,7 +108,8 @@ pub(super) async fn run(
                 steps.retain(|step| step.action().is_some_and(|it| is_for_this_member(&it)));
             }
             file.save(&Progress::Started)?;
-            apply(server, name, &steps, earlier.is_some()).await?
+            let deferred = apply(server, name, &steps, earlier.is_some()).await?;
+            await_access_controls(server, name, deferred).await?
         }
     };
     if deferred.is_empty() {
@@ -119,14 +120,6 @@ pub(super) async fn run(
         id = "FMQ9101W", qmgr = %name, commands = deferred.len(),
         "some first-start definitions will be applied when every node of the cluster has started and an upgrade is confirmed"
     );
-    if let Some(step) = deferred
-        .iter()
-        .find(|step| step.action().is_some_and(|it| controls_access(&it)))
-    {
-        warn!(id = "FMQ9108W", qmgr = %name, "{} is among them and controls access, so the node does not serve until then", step.origin);
-        apply_deferred(server, name, deferred).await?;
-        return finish(name, &file);
-    }
     let (owner, name) = (server.clone(), name.clone());
     host.tasks().spawn(async move {
         match apply_deferred(&owner, &name, deferred).await.and_then(|()| finish(&name, &file)) {
@@ -138,6 +131,26 @@ pub(super) async fn run(
         }
     });
     Ok(())
+}
+
+/// Returns the deferred steps if the node may serve without them. Otherwise it waits until they are applied.
+async fn await_access_controls(
+    server: &Arc<CommandServer>,
+    name: &QueueManagerName,
+    deferred: Vec<Step>,
+) -> Result<Vec<Step>, RunError> {
+    let is_needed = |step: &&Step| step.action().is_some_and(|it| controls_access(&it));
+    let Some(Step { origin, .. }) = deferred.iter().find(is_needed) else {
+        return Ok(deferred);
+    };
+    // A node that waits takes no command, so a single one could never be confirmed.
+    if server.host().metadata().awaits_confirmation() {
+        let cause = "this command controls access, and needs a confirmed upgrade; remove it, or run `ferrymq cluster upgrade --confirm` on another node";
+        return Err(failed(origin, cause));
+    }
+    warn!(id = "FMQ9108W", qmgr = %name, "{origin} controls access and needs every node of the cluster, so this node serves only when all have started");
+    apply_deferred(server, name, deferred).await?;
+    Ok(Vec::new())
 }
 
 fn finish(name: &QueueManagerName, file: &ProgressFile) -> Result<(), RunError> {

@@ -1,16 +1,17 @@
 //! Runs the commands of startup scripts stage by stage, and continues where a crash or a failover interrupted them (ADR 31).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_engine::Failure;
-use ferrymq_mqsc::{Statement, is_interruption, parse, purged_queue};
+use ferrymq_mqsc::{Statement, is_interruption, parse};
 use ferrymq_types::{QueueManagerName, ReasonCode};
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 use xxhash_rust::xxh3::Xxh3;
 
+use super::moves::Moves;
 use super::progress_file::ProgressFile;
 use crate::commands::CommandServer;
 use crate::commands::stages::{Refusal, Rules, RunStage, StageResult, run_stage};
@@ -18,6 +19,9 @@ use crate::error::RunError;
 use crate::host::Host;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How often the start of a single copy repeats an interrupted stage of `autoconfig.mqsc`.
+const REPEATS_MAX: usize = 3;
 
 /// The key of `[autoconfig]` that lists the scripts.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -40,15 +44,14 @@ impl Scripts {
 #[derive(Default, Serialize, Deserialize)]
 struct Progress {
     /// Of the queue manager's id and the commands. If it differs, they run from the first.
-    digest: u64,
+    digest: Option<u64>,
     /// The position of the stage.
     next: usize,
     refusals: BTreeMap<usize, Refusal>,
-    /// A `MOVE` that found its target empty and has not finished, with `TYPE(ADD)`.
-    moving: Option<String>,
+    moves: Moves,
 }
 
-/// Returns the refused commands by position. After one that the rules make fatal, no more have run.
+/// Returns the refused commands by position. After one that the rules make fatal, no later stage has run.
 pub(crate) async fn run(
     server: &Arc<CommandServer>,
     name: &QueueManagerName,
@@ -57,83 +60,59 @@ pub(crate) async fn run(
     rules: Rules,
 ) -> Result<BTreeMap<usize, Refusal>, RunError> {
     let (host, file) = (server.host(), scripts.file(server.host(), name));
-    let digest = digest(host, name, &commands);
-    let (mut progress, mut is_repeat) = match file.load::<Progress>()? {
-        Some(earlier) if earlier.digest == digest => (earlier, true),
-        earlier => {
-            let moving = earlier.and_then(|it| it.moving);
-            (
-                Progress {
-                    digest,
-                    moving,
-                    ..Progress::default()
-                },
-                false,
-            )
-        }
-    };
-    spare_moved_queues(&mut commands);
-    let mut has_warned = false;
-    while let Some(first) = commands.get_mut(progress.next) {
-        let adding = as_adding_move(first);
-        let is_moving = adding.is_some() && adding == progress.moving;
-        if let Some(adding) = adding.as_ref().filter(|_| is_moving) {
-            first.clone_from(adding);
-        }
-        let rest = commands.get(progress.next..).unwrap_or_default();
-        let rules = Rules {
-            is_repeat: rules.is_repeat || is_repeat,
-            ..rules
+    let digest = Some(digest(host, name, &commands));
+    let mut progress: Progress = file.load()?.unwrap_or_default();
+    let mut is_resumed = progress.digest == digest;
+    if !is_resumed {
+        progress = Progress {
+            digest,
+            ..progress.rewound()
         };
-        let result = match file.save(&progress) {
-            // A node with a full disk must start, and only a MOVE cannot be repeated without the file.
-            Err(cause) if is_moving => Err(Failure {
-                reason: ReasonCode::RESOURCE_PROBLEM,
-                object: Some(cause.to_string()),
-            }),
-            Ok(()) | Err(_) => run_where_active(server, name, rest, rules).await,
-        };
-        let stage = match result {
+    }
+    progress.moves.spare_queues(name, &mut commands);
+    let mut is_complete = true;
+    while is_complete && let Some(rest @ [_, ..]) = commands.get_mut(progress.next..) {
+        if let Some(first) = rest.first_mut() {
+            progress.moves.before(first);
+        }
+        // A node with a full disk must start, so that it can be drained.
+        drop(file.save(&progress));
+        let is_repeat = std::mem::take(&mut is_resumed) || rules.is_repeat;
+        let rules = Rules { is_repeat, ..rules };
+        let stage = match run_patiently(server, name, scripts, rest, rules).await? {
             Ok(stage) => stage,
-            // A single copy serves without a majority, so its start does not wait for one.
-            Err(cause) if scripts == Scripts::EachStart && !host.is_replicated(name) => {
-                return Ok(give_up(server, name, &commands, progress, &cause).await);
-            }
-            Err(_) if !host.is_configured(name) => break,
             Err(cause) => {
-                // The nodes of a new cluster may still be electing a leader.
-                let is_expected = scripts == Scripts::FirstStart && is_interruption(cause.reason);
-                if !is_expected && !std::mem::replace(&mut has_warned, true) {
-                    warn!(
-                        id = "FMQ9105W", qmgr = %name,
-                        "the startup scripts were interrupted ({}); this node continues them when it can, also after a restart", describe(&cause)
-                    );
-                }
-                pause(host).await?;
-                is_repeat = true;
-                continue;
+                is_complete = false;
+                give_up(server, name, rest, &cause).await
             }
         };
-        is_repeat = false;
-        if stage.length == 0 {
-            progress.moving = adding;
-        } else if is_moving {
-            progress.moving = None;
+        if let Some(first) = rest.first() {
+            progress.moves.after(first, &stage);
         }
-        let is_fatal = stage
+        is_complete &= !stage
             .refusals
             .values()
             .any(|it| rules.is_fatal(it.reason()));
         progress.advance(stage);
-        if is_fatal {
-            break;
-        }
     }
-    file.remove()?;
-    Ok(progress.refusals)
+    let refusals = std::mem::take(&mut progress.refusals);
+    if is_complete || progress.moves.is_empty() {
+        file.remove()?;
+    } else {
+        // If that fails, the next start continues at the saved stage.
+        drop(file.save(&progress.rewound()));
+    }
+    Ok(refusals)
 }
 
 impl Progress {
+    fn rewound(self) -> Self {
+        Self {
+            moves: self.moves,
+            ..Self::default()
+        }
+    }
+
     fn advance(&mut self, stage: StageResult) {
         let start = self.next;
         let position = |offset: u32| start.saturating_add(offset as usize);
@@ -141,6 +120,40 @@ impl Progress {
         self.refusals
             .extend(refusals.map(|(offset, it)| (position(offset), it)));
         self.next = position(stage.length);
+    }
+}
+
+/// Repeats an interrupted stage. The inner error is the cause of one that is not to be repeated.
+async fn run_patiently(
+    server: &Arc<CommandServer>,
+    name: &QueueManagerName,
+    scripts: Scripts,
+    commands: &[String],
+    mut rules: Rules,
+) -> Result<Result<StageResult, Failure>, RunError> {
+    let (host, mut repeats, mut has_warned) = (server.host(), 0..REPEATS_MAX, false);
+    loop {
+        let cause = match run_where_active(server, name, commands, rules).await {
+            Err(cause) if host.is_configured(name) => cause,
+            result => return Ok(result),
+        };
+        // A single copy serves without a majority, so its start does not wait for one.
+        if scripts == Scripts::EachStart
+            && !host.is_replicated(name)
+            && (cause.reason == ReasonCode::NO_QUORUM || repeats.next().is_none())
+        {
+            return Ok(Err(cause));
+        }
+        // The nodes of a new cluster may still be electing a leader.
+        let is_expected = scripts == Scripts::FirstStart && is_interruption(cause.reason);
+        if !is_expected && !std::mem::replace(&mut has_warned, true) {
+            warn!(
+                id = "FMQ9105W", qmgr = %name,
+                "the startup scripts were interrupted ({}); this node continues them when it can, also after a restart", cause.reason
+            );
+        }
+        pause(host).await?;
+        rules.is_repeat = true;
     }
 }
 
@@ -154,46 +167,49 @@ async fn run_where_active(
         return Box::pin(run_stage(server, &local, commands, rules)).await;
     }
     let commands = commands.to_vec();
+    // The call is sent again if its connection breaks.
+    let rules = Rules {
+        is_repeat: true,
+        ..rules
+    };
     let call = RunStage { commands, rules };
     let answer = server.replication().ask_member(name, 0, &call);
     let answer = server.host().shutdown().run_until_cancelled(answer).await;
     answer.unwrap_or_else(|| Err(ReasonCode::STOPPING.into()))
 }
 
-/// Fails the remaining commands, which may depend on the interrupted stage. Channels are still started and stopped.
+/// Fails the remaining commands, which may depend on the interrupted stage. Those that control channels need no majority, and still run.
 async fn give_up(
     server: &Arc<CommandServer>,
     name: &QueueManagerName,
     commands: &[String],
-    mut progress: Progress,
     cause: &Failure,
-) -> BTreeMap<usize, Refusal> {
+) -> StageResult {
+    let reason = cause.reason;
     let text = format!(
-        "FMQ9107E: The scripts were interrupted ({}). They continue at the next start.",
-        describe(cause)
+        "FMQ9107E: The scripts were interrupted ({reason}). They run again at the next start."
     );
-    let skipped = StageResult {
-        length: 1,
-        refusals: [(0, Refusal::new(cause.reason, vec![text]))].into(),
-    };
-    for command in commands.iter().skip(progress.next) {
-        let mut stage = None;
-        if let Ok(Statement::StartChannel { .. } | Statement::StopChannel { .. }) = parse(command) {
-            let only = std::slice::from_ref(command);
-            stage = run_where_active(server, name, only, Rules::default())
-                .await
-                .ok();
-        }
-        progress.advance(stage.unwrap_or_else(|| skipped.clone()));
+    let mut result = StageResult::default();
+    for command in commands {
+        let only = std::slice::from_ref(command);
+        let refusal = if let Ok(
+            Statement::StartChannel { .. }
+            | Statement::StopChannel { .. }
+            | Statement::ResetChannel { .. }
+            | Statement::ResolveChannel { .. },
+        ) = parse(command)
+            && let Ok(stage) = run_where_active(server, name, only, Rules::default()).await
+        {
+            stage.refusals.into_values().next()
+        } else {
+            Some(Refusal::new(reason, vec![text.clone()]))
+        };
+        result
+            .refusals
+            .extend(refusal.map(|it| (result.length, it)));
+        result.length = result.length.saturating_add(1);
     }
-    progress.refusals
-}
-
-fn describe(cause: &Failure) -> String {
-    match &cause.object {
-        Some(detail) => format!("{}: {detail}", cause.reason),
-        None => cause.reason.to_string(),
-    }
+    result
 }
 
 pub(super) async fn pause(host: &Host) -> Result<(), RunError> {
@@ -215,38 +231,4 @@ fn digest(host: &Host, name: &QueueManagerName, commands: &[String]) -> u64 {
         digest.update(&[0]);
     }
     digest.digest()
-}
-
-fn as_adding_move(command: &str) -> Option<String> {
-    let Ok(Statement::MoveQueue { from, to, .. }) = parse(command) else {
-        return None;
-    };
-    Some(
-        Statement::MoveQueue {
-            from,
-            to,
-            add: true,
-        }
-        .to_string(),
-    )
-}
-
-/// Keeps what a `MOVE` leaves on its source: messages that are refused, locked, late or on another member. A later `DELETE` of the source
-/// loses its `PURGE`, and a `CLEAR` does nothing.
-fn spare_moved_queues(commands: &mut [String]) {
-    let mut sources = BTreeSet::new();
-    for command in commands {
-        let Ok(mut statement) = parse(command) else {
-            continue;
-        };
-        if let Statement::MoveQueue { from, .. } = statement {
-            sources.insert(from);
-        } else if purged_queue(&statement).is_some_and(|it| sources.contains(&it)) {
-            match &mut statement {
-                Statement::Delete { purge, .. } => *purge = false,
-                clear => *clear = Statement::PingQueueManager,
-            }
-            *command = statement.to_string();
-        }
-    }
 }

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, PoisonError, RwLock};
 
 use ferrymq_types::QueueManagerName;
+use tokio::sync::{Mutex, OwnedMutexGuard};
 
 use crate::host::Host;
 use crate::queue_managers::QueueManagers;
@@ -39,6 +40,7 @@ pub(crate) struct CommandServer {
     security: Arc<Security>,
     replication: Arc<Replication>,
     reports: RwLock<BTreeMap<QueueManagerName, Vec<ScriptReport>>>,
+    script_turns: Mutex<BTreeMap<QueueManagerName, Arc<Mutex<()>>>>,
 }
 
 impl CommandServer {
@@ -47,6 +49,7 @@ impl CommandServer {
             security,
             replication,
             reports: RwLock::default(),
+            script_turns: Mutex::default(),
         }
     }
 
@@ -64,6 +67,18 @@ impl CommandServer {
 
     pub(crate) fn replication(&self) -> &Arc<Replication> {
         &self.replication
+    }
+
+    /// Waits until no other stage of a script runs on the queue manager.
+    pub(super) async fn script_turn(&self, name: &QueueManagerName) -> OwnedMutexGuard<()> {
+        let turn = self
+            .script_turns
+            .lock()
+            .await
+            .entry(name.clone())
+            .or_default()
+            .clone();
+        turn.lock_owned().await
     }
 
     /// True for the first caller since the node started, who then runs the queue manager's scripts.

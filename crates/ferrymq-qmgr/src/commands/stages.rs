@@ -32,7 +32,7 @@ const ALREADY_EXISTS: [ReasonCode; 3] = [
 /// What a refused command means for the others.
 #[derive(Clone, Copy, PartialEq, prost::Message)]
 pub(crate) struct Rules {
-    /// Nothing else of its stage is applied, and no later stage runs.
+    /// A refused definition cancels its plan, and nothing runs after a refusal.
     #[prost(bool, tag = "1")]
     pub(crate) is_strict: bool,
     /// A command that needs a newer command version is exempt from `is_strict`.
@@ -127,6 +127,8 @@ pub(crate) async fn run_stage(
     commands: &[String],
     rules: Rules,
 ) -> Result<StageResult, Failure> {
+    // A stage whose caller has left may still be running.
+    let _turn = server.script_turn(local.handle.name()).await;
     let executor = Executor {
         server,
         local,
@@ -150,6 +152,15 @@ pub(crate) async fn run_stage(
         length: number(length),
         refusals: refusals.collect(),
     })
+}
+
+/// Whether one of `later` deletes an object that `command` names. It then ran first, as part of the plan.
+fn is_deleted_by(command: &str, later: &[String]) -> bool {
+    let text = parse(command).map(|it| it.to_string()).unwrap_or_default();
+    let mut statements = later.iter().flat_map(|it| parse(it));
+    statements.any(
+        |it| matches!(it, Statement::Delete { name, .. } if text.contains(&format!("('{name}')"))),
+    )
 }
 
 enum Order {
@@ -193,16 +204,22 @@ impl Executor<'_> {
         };
         let applied = Box::pin(self.apply_accepted(&planned, &is_fatal)).await;
         let mut refusals = applied.map_err(|error| error.reason)?;
+        let mut has_ended = refusals
+            .iter()
+            .any(|(position, it)| is_fatal(*position, it));
         for (position, command) in others {
-            if refusals
-                .iter()
-                .any(|(position, it)| is_fatal(*position, it))
-            {
+            if has_ended {
                 break;
             }
             let answer =
                 Box::pin(run(self.server, self.local, command, WHO, None, EVERYTHING)).await;
-            if !answer.is_done() {
+            let later = commands
+                .get(position.saturating_add(1)..length)
+                .unwrap_or_default();
+            if !(answer.is_done()
+                || (MISSING.contains(&answer.reason) && is_deleted_by(command, later)))
+            {
+                has_ended = is_fatal(position, &answer);
                 refusals.push((position, answer));
             }
         }

@@ -121,6 +121,20 @@ async fn regression_what_a_move_leaves_behind_is_not_purged() {
     }
 }
 
+#[tokio::test]
+async fn a_script_may_display_what_it_then_deletes() {
+    let rig = Rig::start().await;
+    let script = [
+        "DISPLAY QLOCAL(PRIVATE)",
+        "DISPLAY QLOCAL(NONE)",
+        "START CHANNEL(EVE)",
+        "DELETE QLOCAL(PRIVATE)",
+        "DELETE CHANNEL(EVE)",
+    ];
+    assert_eq!(run(&rig, &script).await, [1]);
+    rig.stop().await;
+}
+
 /// `#` becomes the number of the round.
 const COMMANDS: &str = "\
 DEFINE QLOCAL(A#)

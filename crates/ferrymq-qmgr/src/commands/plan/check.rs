@@ -121,7 +121,7 @@ pub(super) enum Purpose {
     Apply,
     /// It neither reserves the memory for a new `ORDERKEY` nor claims the names of subscriptions.
     DryRun,
-    /// A dry run in which a subscription must keep its topic after each command, as when they run one by one.
+    /// A dry run that checks subscriptions and their topics at each command, as when those run one by one.
     Script,
 }
 
@@ -153,7 +153,8 @@ pub(super) async fn run(
     let mut check = Check {
         definitions: Definitions::clone(&before),
         all_before: before.clone(),
-        before: own(&executor, &before).map_err(|answer| Failure::at(0, *answer))?,
+        before: own(&executor, &before)
+            .map_err(|it| Failure::whole(it.reason, "the queue manager was deleted"))?,
         executor,
         seen,
         purpose,
@@ -285,6 +286,13 @@ impl Check<'_> {
         let is_dynamic =
             sets_retained_queue(&action) && executor.is_dynamic(RETAINED_QUEUE).await?.is_some();
         let subscription = Box::pin(executor.wanted_terms(&action, &objects)).await?;
+        if self.purpose == Purpose::Script && subscription.is_some() {
+            let known = definitions
+                .known_by(executor.name())
+                .unwrap_or_else(|| objects.clone());
+            let prepared = executor.prepare_subscriptions(subscription.as_slice(), &known, true);
+            Box::pin(prepared).await.map_err(|(_, answer)| answer)?;
+        }
         Box::pin(self.check_unused(position, &action, &objects)).await?;
         for dependency in attempts::dependencies(&objects, &action) {
             self.needs.add_dependency(position, dependency);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ferrymq_metadata::{PROPOSED_TOGETHER_MAX, ProposeError};
-use ferrymq_mqsc::{Answer, Statement, is_interruption, parse, without_secrets};
+use ferrymq_mqsc::{Answer, ScriptGuard, Statement, parse, without_secrets};
 use ferrymq_objects::{Command, OperatorMessage};
 use ferrymq_proto::status::CallError;
 use ferrymq_types::ReasonCode;
@@ -34,9 +34,10 @@ impl Executor<'_> {
                 Err(Failure::Whole(error)) => return Err(error),
                 Err(Failure::Refused(refusals)) => refusals,
             };
-            let conflict = refusals
-                .iter()
-                .find(|(_, it)| it.reason == ReasonCode::CHANGED_MEANWHILE);
+            // Each attempt that excludes no further command counts as a conflict.
+            let conflict = refusals.iter().find(|(position, it)| {
+                it.reason == ReasonCode::CHANGED_MEANWHILE || excluded.contains_key(position)
+            });
             match conflict {
                 None => excluded.extend(refusals),
                 Some(_) if conflicts.next().is_some() => {}
@@ -100,7 +101,7 @@ impl PlanCall<'_> {
         let name = self.local.handle.name();
         let deletes = |it: &String| matches!(parse(it), Ok(Statement::Delete { .. }));
         // Even a script that ends where it began may pass through states that expose messages.
-        if checked.is_unchanged(name) && !self.commands.iter().any(deletes) {
+        if !self.commands.iter().any(deletes) && checked.is_unchanged(name) {
             self.log_warnings(&apply::follow_up(&self.executor(), &checked.needs).await);
             return Ok(Vec::new());
         }
@@ -114,10 +115,12 @@ impl PlanCall<'_> {
 
     async fn run_one_by_one(&self) -> Result<Refusals, Failure> {
         let mut answers = Vec::with_capacity(self.commands.len());
+        let mut guard = ScriptGuard::default();
         for some in self.commands.chunks(PROPOSED_TOGETHER_MAX) {
             let batch = run_all(self.server, self.local, some, self.who, None, self.seen);
-            for answer in Box::pin(batch).await {
-                if is_interruption(answer.reason) {
+            for (command, answer) in some.iter().zip(Box::pin(batch).await) {
+                guard.note(command, answer.reason, &answer.lines);
+                if guard.is_interrupted() {
                     return Err(Failure::whole(answer.reason, answer.lines.join(" ")));
                 }
                 answers.push(answer);
