@@ -58,7 +58,7 @@ pub(crate) async fn run(server: &Arc<CommandServer>) -> Result<(), RunError> {
         run_on(server, local.handle.name()).await?;
     }
     for name in host.own_queue_managers() {
-        let is_unfinished = |it: &Scripts| it.file(host, &name).path().exists();
+        let is_unfinished = |it: &Scripts| it.were_interrupted(host, &name);
         if host.is_replicated(&name)
             && [Scripts::FirstStart, Scripts::EachStart]
                 .iter()

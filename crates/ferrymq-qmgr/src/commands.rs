@@ -54,6 +54,7 @@ use attempts::Attempt;
 pub(crate) use server::{CommandServer, FailedCommand, ScriptReport};
 
 pub(crate) use channel_status::channel_state;
+pub(crate) use moving::depth;
 pub(crate) use proposal::propose;
 pub(crate) use rights::allows_change;
 pub(crate) use together::run_all;

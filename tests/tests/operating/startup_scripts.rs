@@ -45,7 +45,7 @@ END
             while crash $point:$hit; do
                 wait $! || [ $? = 134 ]
                 # The log's last write may come after the script has ended.
-                if grep -q QALIAS log && [ ! -e data/autoconfig-stage.QM1.json ]; then break; fi
+                if grep -q QALIAS log && [ ! -e data/autoconfig-stage.QM1.json ]; then : >start.mqsc; fi
                 finish
                 hit=$((hit + 1))
             done
@@ -121,20 +121,21 @@ fn a_first_start_names_a_restriction_that_needs_a_confirmed_upgrade() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn without_a_majority_a_node_starts_and_reports_the_skipped_commands() {
+async fn without_a_majority_a_script_runs_up_to_its_first_change() {
     let mut nodes = Nodes::started_for_elections(2).await;
     nodes.define(1, "DEFINE CHANNEL(IN) CHLTYPE(RCVR)").await;
     nodes.terminate(2);
     let script = nodes.path("start.mqsc");
     std::fs::write(
         &script,
-        "DEFINE QLOCAL(A)\nSTOP CHANNEL(IN)\nCLEAR QLOCAL(A)",
+        "DEFINE CHANNEL(IN) CHLTYPE(RCVR) REPLACE\nSTART CHANNEL(IN)\nRESET CHANNEL(IN)\n\
+         ALTER CHANNEL(IN) CHLTYPE(RCVR) MCAUSER('few')\nSTOP CHANNEL(IN)\nSTART CHANNEL(IN)",
     )
     .unwrap();
     nodes.configure(1, "autoconfig", &format!("mqsc = ['{}']", script.display()));
     nodes.expect_logged(&["FMQ9048W"]);
     nodes.restart(1).await;
     let (report, _) = check(&nodes.run_line(1, "config autoconfig"), 10);
-    assert_has(&report, "3 commands, 2 failed");
+    assert_has(&report, "6 commands, 2 failed");
     assert_eq!(report.matches("FMQ9107E").count(), 2, "{report}");
 }

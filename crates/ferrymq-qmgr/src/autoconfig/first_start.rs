@@ -108,8 +108,7 @@ pub(super) async fn run(
                 steps.retain(|step| step.action().is_some_and(|it| is_for_this_member(&it)));
             }
             file.save(&Progress::Started)?;
-            let deferred = apply(server, name, &steps, earlier.is_some()).await?;
-            await_access_controls(server, name, deferred).await?
+            apply(server, name, &steps, earlier.is_some()).await?
         }
     };
     if deferred.is_empty() {
@@ -120,6 +119,11 @@ pub(super) async fn run(
         id = "FMQ9101W", qmgr = %name, commands = deferred.len(),
         "some first-start definitions will be applied when every node of the cluster has started and an upgrade is confirmed"
     );
+    if let Some(origin) = awaited_step(server, name, &deferred)? {
+        warn!(id = "FMQ9108W", qmgr = %name, "{origin} is one of them and controls access, so the start waits for it");
+        apply_deferred(server, name, deferred).await?;
+        return finish(name, &file);
+    }
     let (owner, name) = (server.clone(), name.clone());
     host.tasks().spawn(async move {
         match apply_deferred(&owner, &name, deferred).await.and_then(|()| finish(&name, &file)) {
@@ -133,24 +137,35 @@ pub(super) async fn run(
     Ok(())
 }
 
-/// Returns the deferred steps if the node may serve without them. Otherwise it waits until they are applied.
-async fn await_access_controls(
-    server: &Arc<CommandServer>,
+/// The origin of a deferred step without which the node must not serve.
+fn awaited_step(
+    server: &CommandServer,
     name: &QueueManagerName,
-    deferred: Vec<Step>,
-) -> Result<Vec<Step>, RunError> {
-    let is_needed = |step: &&Step| step.action().is_some_and(|it| controls_access(&it));
-    let Some(Step { origin, .. }) = deferred.iter().find(is_needed) else {
-        return Ok(deferred);
+    deferred: &[Step],
+) -> Result<Option<String>, RunError> {
+    let mut needed = deferred
+        .iter()
+        .filter(|step| step.action().is_some_and(|it| controls_access(&it)))
+        .peekable();
+    let Some(first) = needed.peek() else {
+        return Ok(None);
     };
-    // A node that waits takes no command, so a single one could never be confirmed.
-    if server.host().metadata().awaits_confirmation() {
-        let cause = "this command controls access, and needs a confirmed upgrade; remove it, or run `ferrymq cluster upgrade --confirm` on another node";
-        return Err(failed(origin, cause));
+    let is_newest = |step: &Step| {
+        step.action()
+            .is_some_and(|it| it.version() >= Command::VERSION)
+    };
+    if !(server.host().metadata().awaits_confirmation() && deferred.iter().any(is_newest)) {
+        return Ok(Some(first.origin.clone()));
     }
-    warn!(id = "FMQ9108W", qmgr = %name, "{origin} controls access and needs every node of the cluster, so this node serves only when all have started");
-    apply_deferred(server, name, deferred).await?;
-    Ok(Vec::new())
+    // A node that waits takes no command, so a lone one could never be confirmed.
+    let current = steps(server, name)?;
+    match needed.find(|step| current.iter().any(|it| it.command == step.command)) {
+        Some(step) => Err(failed(
+            &step.origin,
+            "this command controls access, and is applied only after `ferrymq cluster upgrade --confirm`; to serve without it until then, take it out of the script",
+        )),
+        None => Ok(None),
+    }
 }
 
 fn finish(name: &QueueManagerName, file: &ProgressFile) -> Result<(), RunError> {

@@ -31,6 +31,17 @@ pub(crate) enum Scripts {
 }
 
 impl Scripts {
+    /// Whether the node ended within a stage.
+    pub(super) fn were_interrupted(self, host: &Host, name: &QueueManagerName) -> bool {
+        matches!(
+            self.file(host, name).load(),
+            Ok(Some(Progress {
+                digest: Some(_),
+                ..
+            }))
+        )
+    }
+
     pub(super) fn file(self, host: &Host, name: &QueueManagerName) -> ProgressFile {
         let prefix = match self {
             Self::FirstStart => "first-start-stage",
@@ -69,21 +80,27 @@ pub(crate) async fn run(
             ..progress.rewound()
         };
     }
-    progress.moves.spare_queues(name, &mut commands);
+    progress
+        .moves
+        .spare_queues(name, &mut commands, progress.next);
     let mut is_complete = true;
     while is_complete && let Some(rest @ [_, ..]) = commands.get_mut(progress.next..) {
-        if let Some(first) = rest.first_mut() {
-            progress.moves.before(first);
-        }
-        // A node with a full disk must start, so that it can be drained.
-        drop(file.save(&progress));
+        let is_move = rest.first_mut().is_some_and(|it| progress.moves.before(it));
         let is_repeat = std::mem::take(&mut is_resumed) || rules.is_repeat;
         let rules = Rules { is_repeat, ..rules };
-        let stage = match run_patiently(server, name, scripts, rest, rules).await? {
+        let result = match file.save(&progress) {
+            Err(cause) if is_move => Ok(StageResult {
+                length: 1,
+                refusals: [(0, skipped(ReasonCode::RESOURCE_PROBLEM, &cause))].into(),
+            }),
+            // A node with a full disk must start, so that it can be drained.
+            Ok(()) | Err(_) => run_patiently(server, name, scripts, rest, rules).await?,
+        };
+        let stage = match result {
             Ok(stage) => stage,
             Err(cause) => {
                 is_complete = false;
-                give_up(server, name, rest, &cause).await
+                give_up(server, name, rest, cause.reason, rules).await
             }
         };
         if let Some(first) = rest.first() {
@@ -96,7 +113,13 @@ pub(crate) async fn run(
         progress.advance(stage);
     }
     let refusals = std::mem::take(&mut progress.refusals);
-    if is_complete || progress.moves.is_empty() {
+    if is_complete {
+        progress
+            .moves
+            .forget_finished(server.queue_managers().local(name))
+            .await;
+    }
+    if progress.moves.is_empty() {
         file.remove()?;
     } else {
         // If that fails, the next start continues at the saved stage.
@@ -148,7 +171,7 @@ async fn run_patiently(
         let is_expected = scripts == Scripts::FirstStart && is_interruption(cause.reason);
         if !is_expected && !std::mem::replace(&mut has_warned, true) {
             warn!(
-                id = "FMQ9105W", qmgr = %name,
+                id = "FMQ9105W", qmgr = %name, detail = cause.object,
                 "the startup scripts were interrupted ({}); this node continues them when it can, also after a restart", cause.reason
             );
         }
@@ -178,31 +201,31 @@ async fn run_where_active(
     answer.unwrap_or_else(|| Err(ReasonCode::STOPPING.into()))
 }
 
-/// Fails the remaining commands, which may depend on the interrupted stage. Those that control channels need no majority, and still run.
+fn skipped(reason: ReasonCode, cause: &impl core::fmt::Display) -> Refusal {
+    let text = format!(
+        "FMQ9107E: The command could not finish ({cause}). It runs again at the next start."
+    );
+    Refusal::new(reason, vec![text])
+}
+
+/// Fails the remaining commands, which may depend on the interrupted stage. If the node is going to serve, channels are still stopped.
 async fn give_up(
     server: &Arc<CommandServer>,
     name: &QueueManagerName,
     commands: &[String],
-    cause: &Failure,
+    reason: ReasonCode,
+    rules: Rules,
 ) -> StageResult {
-    let reason = cause.reason;
-    let text = format!(
-        "FMQ9107E: The scripts were interrupted ({reason}). They run again at the next start."
-    );
     let mut result = StageResult::default();
     for command in commands {
         let only = std::slice::from_ref(command);
-        let refusal = if let Ok(
-            Statement::StartChannel { .. }
-            | Statement::StopChannel { .. }
-            | Statement::ResetChannel { .. }
-            | Statement::ResolveChannel { .. },
-        ) = parse(command)
-            && let Ok(stage) = run_where_active(server, name, only, Rules::default()).await
+        let refusal = if !rules.is_strict
+            && let Ok(Statement::StopChannel { .. }) = parse(command)
+            && let Ok(stage) = run_where_active(server, name, only, rules).await
         {
             stage.refusals.into_values().next()
         } else {
-            Some(Refusal::new(reason, vec![text.clone()]))
+            Some(skipped(reason, &reason))
         };
         result
             .refusals

@@ -5,6 +5,7 @@ use ferrymq_mqsc::Answer;
 use ferrymq_types::{QueueName, ReasonCode, Sequence};
 
 use super::Executor;
+use crate::queue_managers::LocalQueueManager;
 
 /// Messages that go in one write set.
 const PAGE: u32 = 256;
@@ -59,7 +60,7 @@ impl Executor<'_> {
     }
 
     pub(super) async fn refusal_unless_empty(&self, target: &QueueName) -> Option<Answer> {
-        match self.depth(target).await {
+        match depth(self.local, target).await {
             Ok(0) => None,
             Ok(_) => {
                 let mut refusal = Answer::failed(ReasonCode::Q_NOT_EMPTY, target.as_str());
@@ -70,18 +71,23 @@ impl Executor<'_> {
             Err(failure) => Some(failed(failure, target)),
         }
     }
+}
 
-    async fn depth(&self, queue: &QueueName) -> Result<u64, Failure> {
-        let beginning = queue.to_string();
-        match self.ask(Request::QueueStatistics { beginning }).await? {
-            Reply::Queues(queues) => match queues.get(queue) {
-                Some(found) => Ok(found.depth),
-                None => Err(Failure {
-                    reason: ReasonCode::UNKNOWN_OBJECT_NAME,
-                    object: Some(queue.to_string()),
-                }),
-            },
-            _ => Err(ReasonCode::UNEXPECTED_ERROR.into()),
-        }
+pub(crate) async fn depth(local: &LocalQueueManager, queue: &QueueName) -> Result<u64, Failure> {
+    let beginning = queue.to_string();
+    match local
+        .handle
+        .connect()
+        .ask(Request::QueueStatistics { beginning })
+        .await?
+    {
+        Reply::Queues(queues) => match queues.get(queue) {
+            Some(found) => Ok(found.depth),
+            None => Err(Failure {
+                reason: ReasonCode::UNKNOWN_OBJECT_NAME,
+                object: Some(queue.to_string()),
+            }),
+        },
+        _ => Err(ReasonCode::UNEXPECTED_ERROR.into()),
     }
 }

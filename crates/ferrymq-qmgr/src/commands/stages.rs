@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use ferrymq_engine::Failure;
 use ferrymq_mqsc::{Answer, Statement, is_interruption, parse};
-use ferrymq_objects::{DeleteKind, KeptKind, KeptName, ObjectKind, RETAINED_QUEUE};
+use ferrymq_objects::{DeleteKind, KeptKind, KeptName, ObjectClass, ObjectKind, RETAINED_QUEUE};
 use ferrymq_types::{QueueName, ReasonCode, mqrccf};
 use futures::FutureExt as _;
 use serde::{Deserialize, Serialize};
@@ -154,13 +154,17 @@ pub(crate) async fn run_stage(
     })
 }
 
-/// Whether one of `later` deletes an object that `command` names. It then ran first, as part of the plan.
-fn is_deleted_by(command: &str, later: &[String]) -> bool {
+/// Whether `command` missed its object because one of `later` deletes it, and ran first as part of the plan.
+fn is_deleted_by(command: &str, reason: ReasonCode, later: &[String]) -> bool {
     let text = parse(command).map(|it| it.to_string()).unwrap_or_default();
-    let mut statements = later.iter().flat_map(|it| parse(it));
-    statements.any(
-        |it| matches!(it, Statement::Delete { name, .. } if text.contains(&format!("('{name}')"))),
-    )
+    let is_cause = |statement| match statement {
+        Statement::Delete { kind, name, .. } => {
+            (kind.class() == ObjectClass::Channel) == (reason == mqrccf::CHANNEL_NOT_FOUND)
+                && text.contains(&format!("('{name}')"))
+        }
+        _ => false,
+    };
+    MISSING.contains(&reason) && later.iter().flat_map(|it| parse(it)).any(is_cause)
 }
 
 enum Order {
@@ -216,9 +220,7 @@ impl Executor<'_> {
             let later = commands
                 .get(position.saturating_add(1)..length)
                 .unwrap_or_default();
-            if !(answer.is_done()
-                || (MISSING.contains(&answer.reason) && is_deleted_by(command, later)))
-            {
+            if !(answer.is_done() || is_deleted_by(command, answer.reason, later)) {
                 has_ended = is_fatal(position, &answer);
                 refusals.push((position, answer));
             }

@@ -122,6 +122,30 @@ async fn regression_what_a_move_leaves_behind_is_not_purged() {
 }
 
 #[tokio::test]
+async fn regression_both_queues_of_an_unfinished_move_keep_their_messages() {
+    let rig = Rig::start().await;
+    for _ in 0..2 {
+        assert_eq!(fill(&rig, 0, "PRIVATE").await, 0);
+    }
+    let mut script = [
+        "ALTER QLOCAL(Q) MAXDEPTH(1)",
+        "CLEAR QLOCAL(Q)",
+        "MOVE QLOCAL(PRIVATE) TOQLOCAL(Q)",
+    ];
+    assert_eq!(run(&rig, &script).await, [2]);
+    assert_eq!(run(&rig, &[]).await, [0; 0]);
+    assert_eq!(run(&rig, &["DELETE QLOCAL(PRIVATE) PURGE"]).await, [0]);
+    script[0] = "ALTER QLOCAL(Q) MAXDEPTH(2)";
+    assert_eq!(run(&rig, &script).await, [0; 0]);
+    assert_eq!(rig.drain("Q").await.len(), 2);
+
+    assert_eq!(fill(&rig, 0, "Q").await, 0);
+    assert_eq!(run(&rig, &script).await, [0; 0]);
+    assert_eq!(rig.drain("Q").await.len(), 0);
+    rig.stop().await;
+}
+
+#[tokio::test]
 async fn a_script_may_display_what_it_then_deletes() {
     let rig = Rig::start().await;
     let script = [

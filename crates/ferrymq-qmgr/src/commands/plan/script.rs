@@ -55,7 +55,6 @@ impl Executor<'_> {
     ) -> Result<Refusals, Failure> {
         // A node that has just started may be behind.
         let current = Box::pin(self.server.host().metadata().current()).await;
-        current.map_err(|error| Failure::whole(error.reason(), error.to_string()))?;
 
         let candidates = commands.without(excluded);
         let call = candidates.call(self);
@@ -64,12 +63,19 @@ impl Executor<'_> {
         let (late, early): (Refusals, Refusals) = refusals
             .into_iter()
             .partition(|(position, _)| checked.needs.positions.binary_search(position).is_ok());
-        Failure::unless_empty(candidates.renumber(late))?;
-
         let mut refused = excluded.clone();
         refused.extend(candidates.renumber(early));
-        if !refused.iter().any(|(position, it)| is_fatal(*position, it)) {
-            let accepted = commands.without(&refused);
+        let accepted = commands.without(&refused);
+        let may_apply = !refused.iter().any(|(position, it)| is_fatal(*position, it));
+        if let Err(error) = current {
+            // After a power cut, the first node has no majority, and its unchanged scripts must still start their channels.
+            if !(may_apply && late.is_empty() && accepted.call(self).skip_unchanged(&checked).await)
+            {
+                return Err(Failure::whole(error.reason(), error.to_string()));
+            }
+        } else if !late.is_empty() {
+            return Err(Failure::Refused(candidates.renumber(late)));
+        } else if may_apply {
             let failed = match Box::pin(accepted.call(self).commit(checked)).await {
                 Err(Failure::Refused(late)) => Err(Failure::Refused(accepted.renumber(late))),
                 other => other,
@@ -98,19 +104,26 @@ impl PlanCall<'_> {
             self.log_warnings(&self.apply(&self.local.handle.ended()).await?);
             return Ok(Vec::new());
         };
-        let name = self.local.handle.name();
-        let deletes = |it: &String| matches!(parse(it), Ok(Statement::Delete { .. }));
         // Even a script that ends where it began may pass through states that expose messages.
-        if !self.commands.iter().any(deletes) && checked.is_unchanged(name) {
-            self.log_warnings(&apply::follow_up(&self.executor(), &checked.needs).await);
+        if self.skip_unchanged(&checked).await {
             return Ok(Vec::new());
         }
         drop(checked);
         let cluster = self.local.handle.objects().attributes.uniform_cluster();
         if self.commands.len() > 1 && (cluster.is_some() || self.local.handle.is_replicated()) {
-            warn!(id = "FMQ9104W", qmgr = %name, "the definitions of the startup scripts take effect one by one, because {obstacle}");
+            warn!(id = "FMQ9104W", qmgr = %self.local.handle.name(), "the definitions of the startup scripts take effect one by one, because {obstacle}");
         }
         Box::pin(self.run_one_by_one()).await
+    }
+
+    /// Returns whether the commands change no definition. They then only have their effects on messages.
+    async fn skip_unchanged(&self, checked: &Checked) -> bool {
+        let deletes = |it: &String| matches!(parse(it), Ok(Statement::Delete { .. }));
+        if self.commands.iter().any(deletes) || !checked.is_unchanged(self.local.handle.name()) {
+            return false;
+        }
+        self.log_warnings(&Box::pin(apply::follow_up(&self.executor(), &checked.needs)).await);
+        true
     }
 
     async fn run_one_by_one(&self) -> Result<Refusals, Failure> {
