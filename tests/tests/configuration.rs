@@ -175,17 +175,22 @@ fn messages_are_moved_to_an_empty_queue_or_added_to_others() {
     assert_has(&out, "FMQ8053E: 1 message was moved. 1 could not be moved");
     let out = moved("MOVE QLOCAL(A) TOQLOCAL(NONE)", 10);
     assert_has(&out, "AMQ8147E: FerryMQ object NONE not found.");
-    let script = home.file(
-        "move.mqsc",
-        "MOVE QLOCAL(A) TOQLOCAL(B)\nCLEAR QLOCAL(A)\nDELETE QLOCAL(A) PURGE",
-    );
-    for command in [
-        ["mqsc", "-f"].as_slice(),
-        &["config", "import", "--from=ibm"],
+    for (first, cause) in [
+        ("MOVE QLOCAL(A) TOQLOCAL(B)", "TYPE(ADD)"),
+        ("MOVE QLOCAL(A) TOQLOCL(B)", "TOQLOCL"),
     ] {
-        let (out, _) = dev.check(&[command, &[script.as_str()]].concat(), 10);
-        assert_has(&out, "TYPE(ADD)");
-        assert_eq!(out.matches("FMQ8317E").count(), 2, "{out}");
+        let script = home.file(
+            "move.mqsc",
+            format!("{first}\nCLEAR QLOCAL(A)\nDELETE QLOCAL(A) PURGE"),
+        );
+        for command in [
+            ["mqsc", "-f"].as_slice(),
+            &["config", "import", "--from=ibm"],
+        ] {
+            let (out, _) = dev.check(&[command, &[script.as_str()]].concat(), 10);
+            assert_has(&out, cause);
+            assert_eq!(out.matches("FMQ8317E").count(), 2, "{out}");
+        }
     }
     for body in ["1", "2", "3"] {
         assert_eq!(dev.check(&["get", "B"], 0).0, body);

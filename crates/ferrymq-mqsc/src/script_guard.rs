@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use ferrymq_objects::OperatorMessage;
-use ferrymq_types::{QueueName, ReasonCode};
+use ferrymq_types::{QueueName, ReasonCode, mqrccf};
 
 use crate::{Answer, Statement, parse};
 
@@ -23,6 +23,8 @@ pub struct ScriptGuard {
     interruption: Option<ReasonCode>,
     /// Queues on which a `MOVE` has left messages.
     unmoved: BTreeSet<QueueName>,
+    /// Its source may be any queue.
+    has_invalid_move: bool,
 }
 
 impl ScriptGuard {
@@ -35,6 +37,9 @@ impl ScriptGuard {
             return;
         }
         let Ok(statement) = parse(command) else {
+            let verb = command.split_whitespace().next().unwrap_or_default();
+            self.has_invalid_move |= verb.eq_ignore_ascii_case("MOVE")
+                || command.to_ascii_uppercase().contains("TOQLOCAL");
             return;
         };
         // That is the answer of a former active replica.
@@ -50,6 +55,11 @@ impl ScriptGuard {
         }
     }
 
+    /// Takes a command that was found invalid, and not sent.
+    pub fn note_skipped(&mut self, command: &str) {
+        self.note(command, mqrccf::COMMAND_FAILED, &[]);
+    }
+
     /// Whether a change was interrupted.
     #[must_use]
     pub const fn is_interrupted(&self) -> bool {
@@ -59,7 +69,7 @@ impl ScriptGuard {
     /// The answer to a command that must not run.
     #[must_use]
     pub fn refusal(&self, command: &str) -> Option<Answer> {
-        if self.interruption.is_none() && self.unmoved.is_empty() {
+        if self.interruption.is_none() && self.unmoved.is_empty() && !self.has_invalid_move {
             return None;
         }
         let statement = parse(command)
@@ -71,7 +81,8 @@ impl ScriptGuard {
             );
             (reason, text)
         } else {
-            let queue = purged_queue(&statement).filter(|it| self.unmoved.contains(it))?;
+            let queue = purged_queue(&statement)
+                .filter(|it| self.has_invalid_move || self.unmoved.contains(it))?;
             let text = format!(
                 "Not run, because an earlier MOVE may have left messages on {queue}. Move them, or run this command alone."
             );

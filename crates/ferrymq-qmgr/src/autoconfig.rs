@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_conversion::text_file::{self, Syntax};
-use ferrymq_mqsc::{ScriptCommand, Statement, fill_inserts, parse, read_script_with};
+use ferrymq_mqsc::{ScriptCommand, ScriptGuard, Statement, fill_inserts, parse, read_script_with};
 use ferrymq_objects::{Command, KeptKind, ObjectKind};
 use ferrymq_types::QueueManagerName;
 use tokio::sync::mpsc::UnboundedReceiver;
@@ -120,8 +120,7 @@ async fn run_on(server: &Arc<CommandServer>, name: &QueueManagerName) -> Result<
     reports(&scripts, BTreeMap::new())
         .iter()
         .try_for_each(check)?;
-    let commands = scripts.iter().flat_map(|(_, it)| it).flatten();
-    let commands = commands.filter_map(ScriptCommand::runnable_text).collect();
+    let commands = runnable(&scripts, name);
     let rules = Rules {
         is_strict: section.strict,
         ..Rules::default()
@@ -147,8 +146,8 @@ fn tell(name: &QueueManagerName, report: &ScriptReport) {
     let (path, commands, failed) = (report.path.display(), report.commands, report.failed);
     if let Some(why) = &report.unreadable {
         warn!(id = "FMQ9051W", qmgr = %name, script = %path, "cannot read an autoconfig script: {why}");
-    } else if failed > 0 {
-        warn!(id = "FMQ9048W", qmgr = %name, script = %path, commands, failed, "commands of an autoconfig script failed; see `ferrymq config autoconfig`");
+    } else if let Some(first) = report.failures.first() {
+        warn!(id = "FMQ9048W", qmgr = %name, script = %path, commands, failed, first_line = first.line, "commands of an autoconfig script failed; see `ferrymq config autoconfig`");
     } else {
         info!(id = "FMQ9049I", qmgr = %name, script = %path, commands, "autoconfig script applied");
     }
@@ -225,6 +224,22 @@ fn read_scripts(
         }
     }
     scripts
+}
+
+/// The commands without a syntax error.
+fn runnable(scripts: &[Script], name: &QueueManagerName) -> Vec<String> {
+    let (mut commands, mut guard) = (Vec::new(), ScriptGuard::default());
+    for command in scripts.iter().flat_map(|(_, it)| it).flatten() {
+        let Some(mut text) = command.runnable_text() else {
+            guard.note_skipped(&command.text);
+            continue;
+        };
+        if guard.refusal(&text).is_some() {
+            moves::keep_messages(name, &mut text, "an earlier MOVE has a syntax error");
+        }
+        commands.push(text);
+    }
+    commands
 }
 
 /// The positions of `refusals` count the commands without a syntax error, through all scripts.

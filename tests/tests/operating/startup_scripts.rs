@@ -65,6 +65,32 @@ END
 }
 
 #[test]
+fn regression_an_ibm_dump_passes_as_a_strict_script() {
+    let dump = repository("tests/fixtures/ibm/default-objects.mqsc");
+    let script = format!("{NODE}cp '{}' start.mqsc; serve; cat log", dump.display());
+    assert_has(&shell::run(&Home::new(), &script), "FMQ9049I");
+}
+
+#[test]
+fn regression_no_purge_follows_a_mistyped_move() {
+    let script = r"
+        echo 'DEFINE QLOCAL(OLD)' >start.mqsc
+        serve
+        ferrymq put OLD kept --persistent
+        stop
+        sed -i 's/, strict = true//' node.toml
+        echo 'MOVE QLOCAL(OLD) TOQLOCAL(+UNSET+); CLEAR QLOCAL(OLD); DELETE QLOCAL(OLD) PURGE' >start.mqsc
+        serve
+        grep -q FMQ9109W log
+        ferrymq get OLD
+    ";
+    assert_has(
+        &shell::run(&Home::new(), &format!("{NODE}{script}")),
+        "kept",
+    );
+}
+
+#[test]
 fn before_an_upgrade_is_confirmed_only_a_script_that_changes_something_runs() {
     let data = repository("tests/fixtures/release-47023ef/node.tar.gz");
     let script = r#"

@@ -8,16 +8,20 @@ use crate::replication::support::Group;
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn regression_a_standby_finishes_the_move_that_its_crash_interrupted() {
     let mut group = Group::start_for_elections().await;
-    group.put_all("Q", 0..300).await;
+    group.put_all("Q", 1..301).await;
+    // As if another node had begun the MOVE.
+    group.mqsc("DEFINE QLOCAL(NEW) REPLACE").await;
+    group.put_all("NEW", 0..1).await;
+    group.mqsc("DEFINE QLOCAL(WORK) REPLACE").await;
     let script = group.nodes.path("start.mqsc");
-    let commands = "DEFINE QLOCAL(NEW)\nMOVE QLOCAL(Q) TOQLOCAL(NEW)\nDELETE QLOCAL(Q) PURGE\nDEFINE QALIAS(Q) TARGET(NEW)";
+    let commands = "CLEAR QLOCAL(NEW)\nMOVE QLOCAL(Q) TOQLOCAL(NEW) TYPE(ADD)\nCLEAR QLOCAL(WORK)\nDELETE QLOCAL(Q) PURGE\nDEFINE QALIAS(Q) TARGET(NEW)";
     std::fs::write(&script, commands).unwrap();
     group.terminate(3);
     let setting = format!("mqsc = ['{}']", script.display());
     group.nodes.configure(3, "autoconfig", &setting);
     let crash = [("FERRYMQ_CRASH_AT", "move.after_page")];
     group.nodes.start_with(3, &crash_points_binary(), &crash);
-    group.declare_fault(1, &["aborting as the test asked", "FMQ9105W"]);
+    group.declare_fault(1, &["aborting as the test asked", "FMQ9105W", "FMQ9109W"]);
     until("node 3 has taken over and crashed", async || {
         // It is refused until the node is in sync, and may fail with the crash.
         drop(group.try_run(1, "replica switch QM1 --to n3"));
@@ -25,9 +29,11 @@ async fn regression_a_standby_finishes_the_move_that_its_crash_interrupted() {
     })
     .await;
     group.nodes.wait_ended(3);
-    assert_eq!(group.numbers("Q").await, Vec::from_iter(256..300));
+    assert_eq!(group.numbers("Q").await, Vec::from_iter(257..301));
+    group.put_all("WORK", 0..1).await;
 
     group.restart(3);
     group.nodes.wait_logged(3, "FMQ9049I").await;
-    assert_eq!(group.numbers("Q").await, Vec::from_iter(0..300));
+    assert_eq!(group.numbers("Q").await, Vec::from_iter(0..301));
+    assert_eq!(group.numbers("WORK").await, [0]);
 }

@@ -1,15 +1,19 @@
-//! Keeps the messages of a startup script's `MOVE` when the script fails, is interrupted or is edited before it ends.
+//! Keeps a startup script from discarding messages after an unfinished `MOVE` or a failover.
 
 use std::collections::BTreeSet;
 
 use ferrymq_mqsc::{Statement, parse, purged_queue};
+use ferrymq_objects::{DeleteKind, KeptKind, ObjectKind};
 use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 
 use crate::commands::depth;
 use crate::commands::stages::StageResult;
+use crate::host::Host;
 use crate::queue_managers::LocalQueueManager;
+
+const SUBSCRIPTION: ObjectKind = ObjectKind::Kept(KeptKind::Subscription);
 
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Moves {
@@ -69,6 +73,7 @@ impl Moves {
     /// have messages that were refused, locked, late or on another member.
     pub(super) fn spare_queues(
         &self,
+        host: &Host,
         name: &QueueManagerName,
         commands: &mut [String],
         next: usize,
@@ -79,24 +84,70 @@ impl Moves {
             .flat_map(|(from, to)| [from, to])
             .chain(&self.targets);
         let mut spared = BTreeSet::from_iter(remembered.flat_map(|it| QueueName::new(it)));
-        for (position, command) in commands.iter_mut().enumerate() {
-            let Ok(mut statement) = parse(command) else {
-                continue;
-            };
-            if let Statement::MoveQueue { from, .. } = statement {
-                spared.insert(from);
-            } else if let Some(queue) =
-                purged_queue(&statement).filter(|it| position >= next && spared.contains(it))
-            {
-                if let Statement::Delete { purge, .. } = &mut statement {
-                    *purge = false;
-                } else {
-                    warn!(id = "FMQ9109W", qmgr = %name, %queue, "a startup script's CLEAR is skipped, because the queue may hold the messages of a MOVE");
-                    // The other commands keep their positions.
-                    statement = Statement::PingQueueManager;
+        // Another node may have begun any of the moves.
+        if host.is_replicated(name) {
+            for statement in commands.iter().flat_map(|it| parse(it)) {
+                if let Statement::MoveQueue { from, to, .. } = statement {
+                    spared.extend([from, to]);
                 }
-                *command = statement.to_string();
+            }
+        }
+        for (position, command) in commands.iter_mut().enumerate() {
+            match parse(command) {
+                Ok(Statement::MoveQueue { from, .. }) => spared.extend([from]),
+                Ok(it)
+                    if position >= next
+                        && purged_queue(&it).is_some_and(|it| spared.contains(&it)) =>
+                {
+                    keep_messages(name, command, "the queue may hold the messages of a MOVE");
+                }
+                Ok(_) | Err(_) => {}
             }
         }
     }
+}
+
+/// For the commands that go to another replica, which may have served for long, and may have run the same scripts.
+pub(super) fn spare_all_queues(queue_manager: &QueueManagerName, commands: &mut [String]) {
+    let mut defined_later = BTreeSet::new();
+    for command in commands.iter_mut().rev() {
+        match parse(command) {
+            Ok(Statement::Define {
+                kind: SUBSCRIPTION,
+                name,
+                ..
+            }) => defined_later.extend([name]),
+            // A subscription that is meant to end must get no more publications.
+            Ok(Statement::Delete {
+                name, purge: false, ..
+            }) if !defined_later.contains(&name) => {}
+            Ok(_) | Err(_) => {
+                keep_messages(queue_manager, command, "another replica has taken over")
+            }
+        }
+    }
+}
+
+/// Takes `PURGE` from a `DELETE`, and skips any other command that can discard or repeat messages.
+pub(super) fn keep_messages(name: &QueueManagerName, command: &mut String, cause: &str) {
+    let Ok(mut statement) = parse(command) else {
+        return;
+    };
+    match &mut statement {
+        Statement::Delete { purge, .. } if *purge => *purge = false,
+        Statement::Delete {
+            kind: DeleteKind::Kind(SUBSCRIPTION),
+            ..
+        }
+        | Statement::ClearQueue { .. }
+        | Statement::ClearTopic { .. }
+        | Statement::ResetChannel { .. }
+        | Statement::ResolveChannel { .. } => {
+            warn!(id = "FMQ9109W", qmgr = %name, "a startup script's {statement} is skipped, because {cause}");
+            // The other commands keep their positions.
+            statement = Statement::PingQueueManager;
+        }
+        _ => return,
+    }
+    *command = statement.to_string();
 }

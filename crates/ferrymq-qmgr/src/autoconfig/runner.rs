@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use tracing::warn;
 use xxhash_rust::xxh3::Xxh3;
 
-use super::moves::Moves;
+use super::moves::{Moves, spare_all_queues};
 use super::progress_file::ProgressFile;
 use crate::commands::CommandServer;
 use crate::commands::stages::{Refusal, Rules, RunStage, StageResult, run_stage};
@@ -82,7 +82,7 @@ pub(crate) async fn run(
     }
     progress
         .moves
-        .spare_queues(name, &mut commands, progress.next);
+        .spare_queues(host, name, &mut commands, progress.next);
     let mut is_complete = true;
     while is_complete && let Some(rest @ [_, ..]) = commands.get_mut(progress.next..) {
         let is_move = rest.first_mut().is_some_and(|it| progress.moves.before(it));
@@ -151,7 +151,7 @@ async fn run_patiently(
     server: &Arc<CommandServer>,
     name: &QueueManagerName,
     scripts: Scripts,
-    commands: &[String],
+    commands: &mut [String],
     mut rules: Rules,
 ) -> Result<Result<StageResult, Failure>, RunError> {
     let (host, mut repeats, mut has_warned) = (server.host(), 0..REPEATS_MAX, false);
@@ -183,11 +183,14 @@ async fn run_patiently(
 async fn run_where_active(
     server: &Arc<CommandServer>,
     name: &QueueManagerName,
-    commands: &[String],
+    commands: &mut [String],
     rules: Rules,
 ) -> Result<StageResult, Failure> {
     if let Some(local) = server.queue_managers().local(name) {
         return Box::pin(run_stage(server, &local, commands, rules)).await;
+    }
+    if server.host().is_replicated(name) {
+        spare_all_queues(name, commands);
     }
     let commands = commands.to_vec();
     // The call is sent again if its connection breaks.
@@ -212,15 +215,16 @@ fn skipped(reason: ReasonCode, cause: &impl core::fmt::Display) -> Refusal {
 async fn give_up(
     server: &Arc<CommandServer>,
     name: &QueueManagerName,
-    commands: &[String],
+    commands: &mut [String],
     reason: ReasonCode,
     rules: Rules,
 ) -> StageResult {
     let mut result = StageResult::default();
     for command in commands {
-        let only = std::slice::from_ref(command);
+        let stops = matches!(parse(command), Ok(Statement::StopChannel { .. }));
+        let only = std::slice::from_mut(command);
         let refusal = if !rules.is_strict
-            && let Ok(Statement::StopChannel { .. }) = parse(command)
+            && stops
             && let Ok(stage) = run_where_active(server, name, only, rules).await
         {
             stage.refusals.into_values().next()

@@ -19,6 +19,7 @@ use super::{CommandServer, EVERYTHING, Executor, MISSING, run};
 use crate::engine_thread::handle::{stopping, unexpected};
 use crate::queue_managers::LocalQueueManager;
 use crate::replication::MemberCall;
+use crate::subscriptions;
 
 /// The author of the commands, for the log and the account.
 const WHO: &str = "autoconfig";
@@ -278,8 +279,17 @@ impl Executor<'_> {
                 name,
                 ..
             } => {
-                let name = KeptName::new(KeptKind::Subscription, &name);
-                in_plan_if(name.is_ok_and(|it| self.objects().kept.contains_key(&it)))
+                let key = KeptName::new(KeptKind::Subscription, &name);
+                in_plan_if(
+                    key.is_ok_and(|it| self.objects().kept.contains_key(&it))
+                        || subscriptions::find(&self.local.handle.connect(), &name)
+                            .await?
+                            .is_none(),
+                )
+            }
+            // A template of IBM MQ that is skipped with a warning.
+            Statement::NotSupported { what } if Answer::not_supported(&what).is_done() => {
+                Order::AfterPlan
             }
             Statement::Define { .. }
             | Statement::Alter { .. }

@@ -193,7 +193,7 @@ fn own(executor: &Executor<'_>, all: &Definitions) -> Result<Arc<QueueManager>, 
 fn read(text: &str) -> Result<(Statement, Action), Box<Answer>> {
     let statement = ferrymq_mqsc::parse(text).map_err(|error| Answer::syntax(text, &error))?;
     if let Statement::NotSupported { what } = &statement {
-        return Err(Answer::not_supported(what).into());
+        refuse(Some(Answer::not_supported(what)).filter(|it| !it.is_done()))?;
     }
     let purges = matches!(statement, Statement::Delete { purge: true, .. });
     let action = statement.action().filter(|_| !purges);
@@ -278,20 +278,12 @@ impl Check<'_> {
         if new_queue(&action).is_some_and(|name| name.as_str() == FALLBACK_QUEUE) {
             refuse(Box::pin(executor.change_dynamic(&action)).await)?;
         }
-        if self.purpose == Purpose::Script
-            && changed_object(&action).is_some_and(|(kind, _)| kind != SUBSCRIPTION)
-        {
-            refuse(Box::pin(executor.topic_in_use(&action, definitions)).await)?;
-        }
         let is_dynamic =
             sets_retained_queue(&action) && executor.is_dynamic(RETAINED_QUEUE).await?.is_some();
         let subscription = Box::pin(executor.wanted_terms(&action, &objects)).await?;
-        if self.purpose == Purpose::Script && subscription.is_some() {
-            let known = definitions
-                .known_by(executor.name())
-                .unwrap_or_else(|| objects.clone());
-            let prepared = executor.prepare_subscriptions(subscription.as_slice(), &known, true);
-            Box::pin(prepared).await.map_err(|(_, answer)| answer)?;
+        if self.purpose == Purpose::Script {
+            Box::pin(self.check_subscriptions_now(&action, subscription.as_slice(), &objects))
+                .await?;
         }
         Box::pin(self.check_unused(position, &action, &objects)).await?;
         for dependency in attempts::dependencies(&objects, &action) {
@@ -312,6 +304,28 @@ impl Check<'_> {
             .extend(subscription.map(|wanted| (wanted, position)));
         self.needs.add(position, command.action, applied);
         Ok(())
+    }
+
+    async fn check_subscriptions_now(
+        &self,
+        action: &Action,
+        wanted: &[Wanted],
+        objects: &QueueManager,
+    ) -> Result<(), Box<Answer>> {
+        let (executor, definitions) = (&self.executor, &self.definitions);
+        let Some((SUBSCRIPTION, name)) = changed_object(action) else {
+            return refuse(Box::pin(executor.topic_in_use(action, definitions)).await);
+        };
+        if matches!(action, Action::Delete { .. } | Action::DeleteAlone { .. }) {
+            return refuse(Box::pin(executor.elsewhere(name)).await);
+        }
+        let known = definitions.known_by(executor.name());
+        let prepared =
+            executor.prepare_subscriptions(wanted, known.as_deref().unwrap_or(objects), true);
+        Box::pin(prepared)
+            .await
+            .map(drop)
+            .map_err(|(_, answer)| answer)
     }
 
     /// The members of a uniform cluster that the plan has joined so far. The queue manager cannot ask them yet.

@@ -94,6 +94,9 @@ pub(super) async fn run(
     }
     let mut runner = target.map(|(connected, version)| Runner::new(connected, version, statements));
     for (line, runs) in &mut lines {
+        if let (Some(runner), false) = (&mut runner, *runs) {
+            runner.skip(&line.command);
+        }
         if let (Some(runner), true) = (&mut runner, *runs)
             && let Some(why) = runner.next_refusal(invocation).await?
         {

@@ -86,6 +86,11 @@ impl Runner {
         Ok((!succeeded(&answer)).then(|| answer.lines.join(" ")))
     }
 
+    /// Takes an invalid command of the script, at its turn.
+    pub(super) fn skip(&mut self, command: &str) {
+        self.guard.note_skipped(command);
+    }
+
     /// Replaces the commands that have not been sent. The new ones go singly, and may overwrite what the earlier ones changed.
     pub(super) fn continue_with(&mut self, pending: VecDeque<Statement>) {
         self.overwritten
