@@ -58,6 +58,7 @@ pub(crate) use moving::depth;
 pub(crate) use proposal::propose;
 pub(crate) use rights::allows_change;
 pub(crate) use together::run_all;
+pub(crate) use topics::SUBSCRIPTION;
 
 /// What somebody has seen whose commands say how things are to be, whatever they were.
 pub(crate) const EVERYTHING: Option<u64> = Some(u64::MAX);

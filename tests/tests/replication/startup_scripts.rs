@@ -1,6 +1,7 @@
 //! A node finishes its startup scripts on whichever replica is active.
 
 use ferrymq_tests::cluster::crash_points_binary;
+use ferrymq_tests::command_line::assert_has;
 use ferrymq_tests::wait::until;
 
 use crate::replication::support::Group;
@@ -13,8 +14,10 @@ async fn regression_a_standby_finishes_the_move_that_its_crash_interrupted() {
     group.mqsc("DEFINE QLOCAL(NEW) REPLACE").await;
     group.put_all("NEW", 0..1).await;
     group.mqsc("DEFINE QLOCAL(WORK) REPLACE").await;
+    group.mqsc("DEFINE CHANNEL(IN) CHLTYPE(RCVR) REPLACE").await;
     let script = group.nodes.path("start.mqsc");
-    let commands = "CLEAR QLOCAL(NEW)\nMOVE QLOCAL(Q) TOQLOCAL(NEW) TYPE(ADD)\nCLEAR QLOCAL(WORK)\nDELETE QLOCAL(Q) PURGE\nDEFINE QALIAS(Q) TARGET(NEW)";
+    let commands = "CLEAR QLOCAL(NEW)\nMOVE QLOCAL(Q) TOQLOCAL(NEW) TYPE(ADD)\n\
+        STOP CHANNEL(IN)\nCLEAR QLOCAL(WORK)\nSTART CHANNEL(IN)\nDELETE QLOCAL(Q) PURGE\nDEFINE QALIAS(Q) TARGET(NEW)";
     std::fs::write(&script, commands).unwrap();
     group.terminate(3);
     let setting = format!("mqsc = ['{}']", script.display());
@@ -33,7 +36,8 @@ async fn regression_a_standby_finishes_the_move_that_its_crash_interrupted() {
     group.put_all("WORK", 0..1).await;
 
     group.restart(3);
-    group.nodes.wait_logged(3, "FMQ9049I").await;
+    let log = group.nodes.wait_logged(3, "FMQ9049I").await;
+    assert_has(&log, "STOP CHANNEL(IN) is skipped");
     assert_eq!(group.numbers("Q").await, Vec::from_iter(0..301));
     assert_eq!(group.numbers("WORK").await, [0]);
 }

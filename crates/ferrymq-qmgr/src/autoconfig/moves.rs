@@ -3,17 +3,15 @@
 use std::collections::BTreeSet;
 
 use ferrymq_mqsc::{Statement, parse, purged_queue};
-use ferrymq_objects::{DeleteKind, KeptKind, ObjectKind};
+use ferrymq_objects::DeleteKind;
 use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
 use serde::{Deserialize, Serialize};
-use tracing::warn;
+use tracing::{info, warn};
 
-use crate::commands::depth;
 use crate::commands::stages::StageResult;
+use crate::commands::{SUBSCRIPTION, depth};
 use crate::host::Host;
 use crate::queue_managers::LocalQueueManager;
-
-const SUBSCRIPTION: ObjectKind = ObjectKind::Kept(KeptKind::Subscription);
 
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Moves {
@@ -28,19 +26,19 @@ impl Moves {
         self.unfinished.is_empty() && self.targets.is_empty()
     }
 
-    /// Takes the first command of the next stage, and gives an unfinished `MOVE` its `TYPE(ADD)`. Returns whether it moves messages.
-    pub(super) fn before(&mut self, command: &mut String) -> bool {
+    /// Takes the first command of the next stage, and gives an unfinished `MOVE` its `TYPE(ADD)`. Returns the source if it moves messages.
+    pub(super) fn before(&mut self, command: &mut String) -> Option<String> {
         let Ok(Statement::MoveQueue { from, to, add }) = parse(command) else {
-            return false;
+            return None;
         };
         let queues = (from.to_string(), to.to_string());
         let add = add || self.unfinished.contains(&queues);
-        if add {
-            self.unfinished.insert(queues);
-            self.targets.insert(to.to_string());
+        add.then(|| {
             *command = Statement::MoveQueue { from, to, add }.to_string();
-        }
-        add
+            self.unfinished.insert(queues.clone());
+            self.targets.insert(queues.1);
+            queues.0
+        })
     }
 
     pub(super) fn after(&mut self, command: &str, stage: &StageResult) {
@@ -58,12 +56,8 @@ impl Moves {
     /// Once the scripts have run to their end, only a move whose source may still have messages is remembered.
     pub(super) async fn forget_finished(&mut self, local: Option<LocalQueueManager>) {
         self.targets.clear();
-        let Some(local) = local else { return };
         for queues in self.unfinished.clone() {
-            if let Ok(source) = QueueName::new(&queues.0)
-                && let Ok(0) | Err(ReasonCode::UNKNOWN_OBJECT_NAME) =
-                    depth(&local, &source).await.map_err(|it| it.reason)
-            {
+            if is_drained(local.as_ref(), &queues.0).await {
                 self.unfinished.remove(&queues);
             }
         }
@@ -107,9 +101,21 @@ impl Moves {
     }
 }
 
+/// Whether a queue is known to be empty or gone.
+pub(super) async fn is_drained(local: Option<&LocalQueueManager>, queue: &str) -> bool {
+    let (Some(local), Ok(queue)) = (local, QueueName::new(queue)) else {
+        return false;
+    };
+    matches!(
+        depth(local, &queue).await.map_err(|it| it.reason),
+        Ok(0) | Err(ReasonCode::UNKNOWN_OBJECT_NAME)
+    )
+}
+
 /// For the commands that go to another replica, which may have served for long, and may have run the same scripts.
 pub(super) fn spare_all_queues(queue_manager: &QueueManagerName, commands: &mut [String]) {
-    let mut defined_later = BTreeSet::new();
+    let (mut defined_later, mut started_later) = (BTreeSet::new(), BTreeSet::new());
+    let cause = "another replica has taken over";
     for command in commands.iter_mut().rev() {
         match parse(command) {
             Ok(Statement::Define {
@@ -117,13 +123,16 @@ pub(super) fn spare_all_queues(queue_manager: &QueueManagerName, commands: &mut 
                 name,
                 ..
             }) => defined_later.extend([name]),
+            Ok(Statement::StartChannel { name, .. }) => started_later.extend([name]),
+            // A failure before the START would leave it stopped.
+            Ok(Statement::StopChannel { name, .. }) if started_later.contains(&name) => {
+                skip(queue_manager, command, cause)
+            }
             // A subscription that is meant to end must get no more publications.
             Ok(Statement::Delete {
                 name, purge: false, ..
             }) if !defined_later.contains(&name) => {}
-            Ok(_) | Err(_) => {
-                keep_messages(queue_manager, command, "another replica has taken over")
-            }
+            Ok(_) | Err(_) => keep_messages(queue_manager, command, cause),
         }
     }
 }
@@ -134,7 +143,11 @@ pub(super) fn keep_messages(name: &QueueManagerName, command: &mut String, cause
         return;
     };
     match &mut statement {
-        Statement::Delete { purge, .. } if *purge => *purge = false,
+        Statement::Delete { purge, .. } if *purge => {
+            *purge = false;
+            *command = statement.to_string();
+            info!(id = "FMQ9110I", qmgr = %name, "a startup script's {command} runs without PURGE, because {cause}");
+        }
         Statement::Delete {
             kind: DeleteKind::Kind(SUBSCRIPTION),
             ..
@@ -142,12 +155,13 @@ pub(super) fn keep_messages(name: &QueueManagerName, command: &mut String, cause
         | Statement::ClearQueue { .. }
         | Statement::ClearTopic { .. }
         | Statement::ResetChannel { .. }
-        | Statement::ResolveChannel { .. } => {
-            warn!(id = "FMQ9109W", qmgr = %name, "a startup script's {statement} is skipped, because {cause}");
-            // The other commands keep their positions.
-            statement = Statement::PingQueueManager;
-        }
-        _ => return,
+        | Statement::ResolveChannel { .. } => skip(name, command, cause),
+        _ => {}
     }
-    *command = statement.to_string();
+}
+
+fn skip(name: &QueueManagerName, command: &mut String, cause: &str) {
+    warn!(id = "FMQ9109W", qmgr = %name, "a startup script's {command} is skipped, because {cause}");
+    // The other commands keep their positions.
+    *command = Statement::PingQueueManager.to_string();
 }

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use tracing::warn;
 use xxhash_rust::xxh3::Xxh3;
 
-use super::moves::{Moves, spare_all_queues};
+use super::moves::{Moves, is_drained, spare_all_queues};
 use super::progress_file::ProgressFile;
 use crate::commands::CommandServer;
 use crate::commands::stages::{Refusal, Rules, RunStage, StageResult, run_stage};
@@ -31,14 +31,14 @@ pub(crate) enum Scripts {
 }
 
 impl Scripts {
-    /// Whether the node ended within a stage.
+    /// Whether the node ended within a stage. An unreadable file counts, so that the run reports it.
     pub(super) fn were_interrupted(self, host: &Host, name: &QueueManagerName) -> bool {
         matches!(
             self.file(host, name).load(),
             Ok(Some(Progress {
                 digest: Some(_),
                 ..
-            }))
+            })) | Err(_)
         )
     }
 
@@ -85,11 +85,16 @@ pub(crate) async fn run(
         .spare_queues(host, name, &mut commands, progress.next);
     let mut is_complete = true;
     while is_complete && let Some(rest @ [_, ..]) = commands.get_mut(progress.next..) {
-        let is_move = rest.first_mut().is_some_and(|it| progress.moves.before(it));
+        let moves_messages = match rest.first_mut().and_then(|it| progress.moves.before(it)) {
+            Some(source) => {
+                !is_drained(server.queue_managers().local(name).as_ref(), &source).await
+            }
+            None => false,
+        };
         let is_repeat = std::mem::take(&mut is_resumed) || rules.is_repeat;
         let rules = Rules { is_repeat, ..rules };
         let result = match file.save(&progress) {
-            Err(cause) if is_move => Ok(StageResult {
+            Err(cause) if moves_messages => Ok(StageResult {
                 length: 1,
                 refusals: [(0, skipped(ReasonCode::RESOURCE_PROBLEM, &cause))].into(),
             }),

@@ -160,12 +160,13 @@ fn is_deleted_by(command: &str, reason: ReasonCode, later: &[String]) -> bool {
     let text = parse(command).map(|it| it.to_string()).unwrap_or_default();
     let is_cause = |statement| match statement {
         Statement::Delete { kind, name, .. } => {
-            (kind.class() == ObjectClass::Channel) == (reason == mqrccf::CHANNEL_NOT_FOUND)
+            (kind.class() == ObjectClass::Channel || reason != mqrccf::CHANNEL_NOT_FOUND)
                 && text.contains(&format!("('{name}')"))
         }
         _ => false,
     };
-    MISSING.contains(&reason) && later.iter().flat_map(|it| parse(it)).any(is_cause)
+    (MISSING.contains(&reason) || reason == ReasonCode::NO_SUBSCRIPTION)
+        && later.iter().flat_map(|it| parse(it)).any(is_cause)
 }
 
 enum Order {

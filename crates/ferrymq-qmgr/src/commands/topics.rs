@@ -16,7 +16,7 @@ use crate::homes::Homes;
 use crate::moving::cause;
 use crate::subscriptions;
 
-pub(super) const SUBSCRIPTION: ObjectKind = ObjectKind::Kept(KeptKind::Subscription);
+pub(crate) const SUBSCRIPTION: ObjectKind = ObjectKind::Kept(KeptKind::Subscription);
 
 /// Whether a DISPLAY needs to know who publishes and subscribes.
 pub(super) const fn are_about(display: &Display) -> bool {

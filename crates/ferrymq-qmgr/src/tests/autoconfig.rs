@@ -152,6 +152,10 @@ async fn a_script_may_display_what_it_then_deletes() {
         "DISPLAY QLOCAL(PRIVATE)",
         "DISPLAY QLOCAL(NONE)",
         "START CHANNEL(EVE)",
+        "DISPLAY CHANNEL(EVE)",
+        "DEFINE SUB(S) TOPICSTR('s') DEST(Q)",
+        "DISPLAY SBSTATUS(S)",
+        "DELETE SUB(S)",
         "DELETE QLOCAL(PRIVATE)",
         "DELETE CHANNEL(EVE)",
     ];
