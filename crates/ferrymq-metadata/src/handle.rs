@@ -674,7 +674,14 @@ impl<L: RecordLog> ReadStorage<L> {
         self.log.is_pristine() && self.machine.is_pristine()
     }
 
-    fn start(self) -> Result<OpenedStorage, OpenError> {
+    fn start(mut self) -> Result<OpenedStorage, OpenError> {
+        // openraft applies the committed entries before it starts, and a node with a full disk must start, so that it can be drained.
+        if let Some(applied) = self.machine.applied()
+            && self.log.committed() > Some(applied)
+            && self.machine.is_full()
+        {
+            self.log.rewind_committed(applied);
+        }
         let (log, thread) = self.log.start(Arc::clone(&self.shortage))?;
         Ok(OpenedStorage {
             log,

@@ -157,6 +157,16 @@ impl<L: RecordLog> ReadLog<L> {
         Ok(Arc::clone(self.voter.insert(Arc::new(voter))))
     }
 
+    /// The last entry that is known to be committed.
+    pub(crate) const fn committed(&self) -> Option<LogId> {
+        self.read.contents.committed
+    }
+
+    /// Forgets that later entries are committed, as a power cut may. Raft learns it again from a majority.
+    pub(crate) const fn rewind_committed(&mut self, to: LogId) {
+        self.read.contents.committed = Some(to);
+    }
+
     /// Whether nothing was ever written.
     pub(crate) fn is_pristine(&self) -> bool {
         self.read.records == 0 && self.log.recovered().guard.checkpoint.get() == 0

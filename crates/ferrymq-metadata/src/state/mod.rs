@@ -157,6 +157,14 @@ impl StateMachine {
         self.contents.applied
     }
 
+    /// Whether the row store has no room for a write. It rewrites one row with its current value.
+    pub(crate) fn is_full(&self) -> bool {
+        let mut changes = Changes::default();
+        self.contents.note_state(&mut changes);
+        let written = self.held.store.write(changes.into_batch());
+        written.is_err_and(|error| error.is_no_space())
+    }
+
     /// Ends, with an error, when the row store is let go. To be taken once.
     pub(crate) fn closed(&mut self) -> Option<oneshot::Receiver<Infallible>> {
         self.closed.take()

@@ -15,6 +15,16 @@ impl Disk {
         self.0.store(is_full, Ordering::Relaxed);
     }
 
+    pub(super) fn check_space(&self) -> Result<(), StoreError> {
+        if self.0.load(Ordering::Relaxed) {
+            return Err(StoreError::NoSpace {
+                operation: "write",
+                file: "the disk".to_owned(),
+            });
+        }
+        Ok(())
+    }
+
     pub(super) fn new_log(&self) -> Log {
         Log(
             MemoryDisk::new().open_log(MemoryOptions::default()),
@@ -30,12 +40,7 @@ impl RecordLog for Log {
     type Read = <MemoryLog as RecordLog>::Read;
 
     fn append(&mut self, span: u64, parts: &[&[u8]]) -> Result<Appended, StoreError> {
-        if self.1.0.load(Ordering::Relaxed) {
-            return Err(StoreError::NoSpace {
-                operation: "write",
-                file: "the log".to_owned(),
-            });
-        }
+        self.1.check_space()?;
         self.0.append(span, parts)
     }
 

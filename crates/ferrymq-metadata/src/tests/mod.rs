@@ -34,6 +34,7 @@ const LONG: Duration = Duration::from_secs(60);
 struct MemoryState {
     rows: Arc<Mutex<BTreeMap<Vec<u8>, Vec<u8>>>>,
     refuse: Arc<Mutex<bool>>,
+    disk: full_log::Disk,
 }
 
 impl StateStore for MemoryState {
@@ -43,6 +44,7 @@ impl StateStore for MemoryState {
     }
 
     fn write(&self, batch: StateBatch) -> Result<(), StoreError> {
+        self.disk.check_space()?;
         if *self.refuse.lock().unwrap() {
             return Err(StoreError::Failed {
                 cause: "the test asked for it".to_owned(),

@@ -88,6 +88,31 @@ async fn a_node_that_is_alone_defines_restarts_and_still_has_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn regression_a_node_starts_with_committed_entries_that_its_full_disk_cannot_apply() {
+    let node = Node::new();
+    let metadata = node.open().await;
+    metadata.propose(&create(1)).await.unwrap();
+    let (before, rows) = (
+        metadata.definitions(),
+        node.rows.rows.lock().unwrap().clone(),
+    );
+    metadata.propose(&define(2, "A")).await.unwrap();
+    metadata.propose(&define(3, "B")).await.unwrap();
+    let after = metadata.definitions();
+    metadata.shutdown().await;
+
+    *node.rows.rows.lock().unwrap() = rows;
+    node.rows.disk.set_full(true);
+    let opened = tokio::time::timeout(LONG, node.open()).await;
+    let served = opened.as_ref().map(Metadata::definitions).ok();
+    node.rows.disk.set_full(false);
+    assert_eq!(served, Some(before));
+    let metadata = opened.unwrap();
+    assert_eq!(metadata.current().await.unwrap(), after);
+    metadata.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn inv_i2_a_repeated_request_gets_the_same_answer_and_one_effect() {
     let node = Node::new();
     let metadata = node.open().await;
