@@ -88,7 +88,7 @@ async fn run_on_replicas(server: Arc<CommandServer>, name: QueueManagerName) {
         && let Err(cause) = Box::pin(run_on(&server, &name)).await
         && !host.is_stopping()
     {
-        error!(id = "FMQ9860E", qmgr = %name, "autoconfig failed after a takeover: {cause}");
+        error!(id = "FMQ9860E", qmgr = %name, "autoconfig failed on a replicated queue manager: {cause}");
     }
 }
 

@@ -123,9 +123,17 @@ pub(super) fn spare_all_queues(queue_manager: &QueueManagerName, commands: &mut 
                 name,
                 ..
             }) => defined_later.extend([name]),
-            Ok(Statement::StartChannel { name, .. }) => started_later.extend([name]),
+            Ok(Statement::StartChannel { name, .. }) => started_later.extend([name.to_string()]),
+            // A change of the channel needs its STOP.
+            Ok(Statement::Define { kind, name, .. } | Statement::Alter { kind, name, .. })
+                if kind.is_channel() =>
+            {
+                started_later.remove(&name);
+            }
+            // Without PURGE it could fail, and end a strict script.
+            Ok(Statement::Delete { purge: true, .. }) => skip(queue_manager, command, cause),
             // A failure before the START would leave it stopped.
-            Ok(Statement::StopChannel { name, .. }) if started_later.contains(&name) => {
+            Ok(Statement::StopChannel { name, .. }) if started_later.contains(name.as_str()) => {
                 skip(queue_manager, command, cause)
             }
             // A subscription that is meant to end must get no more publications.
@@ -164,4 +172,34 @@ fn skip(name: &QueueManagerName, command: &mut String, cause: &str) {
     warn!(id = "FMQ9109W", qmgr = %name, "a startup script's {command} is skipped, because {cause}");
     // The other commands keep their positions.
     *command = Statement::PingQueueManager.to_string();
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn another_replica_gets_only_the_commands_that_are_safe_to_run_late() {
+        let script = [
+            ("STOP CHANNEL(SAME)", false),
+            ("STOP CHANNEL(CHANGED)", true),
+            ("STOP CHANNEL(ENDED)", true),
+            ("ALTER CHANNEL(CHANGED) CHLTYPE(RCVR) MCAUSER('few')", true),
+            ("RESET CHANNEL(SAME)", false),
+            ("CLEAR QLOCAL(A)", false),
+            ("DELETE QLOCAL(A) PURGE", false),
+            ("DELETE QLOCAL(B)", true),
+            ("DELETE SUB(ENDED)", true),
+            ("DELETE SUB(SAME)", false),
+            ("DEFINE SUB(SAME) TOPICSTR('t') DESTCLAS(MANAGED)", true),
+            ("START CHANNEL(SAME)", true),
+            ("START CHANNEL(CHANGED)", true),
+        ];
+        let mut commands = script.map(|(command, _)| command.to_owned());
+        spare_all_queues(&QueueManagerName::new("QM1").unwrap(), &mut commands);
+        assert_eq!(
+            commands,
+            script.map(|(command, runs)| if runs { command } else { "PING QMGR" })
+        );
+    }
 }
