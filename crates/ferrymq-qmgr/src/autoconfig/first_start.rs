@@ -120,7 +120,7 @@ pub(super) async fn run(
         "some first-start definitions will be applied when every node of the cluster has started and an upgrade is confirmed"
     );
     if let Some(origin) = awaited_step(server, name, &deferred)? {
-        warn!(id = "FMQ9108W", qmgr = %name, "{origin} is one of them and controls access, so the start waits for it");
+        warn!(id = "FMQ9108W", qmgr = %name, "{origin} controls access and needs every node, so this node serves only when all have started");
         apply_deferred(server, name, deferred).await?;
         return finish(name, &file);
     }
