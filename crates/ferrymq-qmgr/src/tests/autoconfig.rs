@@ -146,6 +146,27 @@ async fn regression_both_queues_of_an_unfinished_move_keep_their_messages() {
 }
 
 #[tokio::test]
+async fn regression_a_queue_that_a_script_shares_keeps_the_messages_of_another_member() {
+    let rig = Rig::uniform("").await;
+    let scripts = [
+        "DEFINE QLOCAL(#) REPLACE;DELETE QLOCAL(#)",
+        "DEFINE QLOCAL(#) REPLACE;ALTER QLOCAL(#) USAGE(XMITQ)",
+        "DEFINE QLOCAL(#) UNIFORM(NO);ALTER QLOCAL(#) UNIFORM(YES);DELETE QLOCAL(#)",
+    ];
+    for (queue, script) in ["A", "B", "C"].into_iter().zip(scripts) {
+        let own = format!("DEFINE QLOCAL({queue}) UNIFORM(NO)");
+        assert_eq!(run_on(&rig, 1, &[&own], true).await, [0; 0]);
+        assert_eq!(fill(&rig, 1, queue).await, 0);
+        let script = script.replace('#', queue);
+        let script = Vec::from_iter(script.split(';'));
+        assert_eq!(run(&rig, &script).await, [script.len() - 1], "{script:?}");
+        let depth = commands::depth(&member(&rig, 1), &queue.parse().unwrap()).await;
+        assert_eq!(depth.unwrap(), 1);
+    }
+    rig.stop().await;
+}
+
+#[tokio::test]
 async fn a_script_may_display_what_it_then_deletes() {
     let rig = Rig::start().await;
     let script = [

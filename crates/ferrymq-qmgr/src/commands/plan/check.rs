@@ -18,7 +18,7 @@ use super::late::{LateCheck, LateChecks};
 use super::{Failure, PlanCall, Refusals};
 use crate::commands::defined_subscriptions::{Prepared, Wanted};
 use crate::commands::in_use::{self, Resting};
-use crate::commands::members::ChangeContext;
+use crate::commands::members::{ChangeContext, Others};
 use crate::commands::topics::SUBSCRIPTION;
 use crate::commands::{
     Executor, attempts, changed_object, dead_letters, managed_queues, not_proposed, rights, topics,
@@ -343,13 +343,11 @@ impl Check<'_> {
         all
     }
 
-    /// An object that the plan itself defines is not in use, and cannot be closed.
-    fn existed(&self, object: &Closable) -> bool {
-        let joined = self.members_of_joined_cluster().into_iter();
-        let joined =
-            joined.filter_map(|it| self.all_before.queue_managers.get(&it.attributes.name));
-        joined
-            .chain([&self.before])
+    /// An object that is new on every member is not in use, and cannot be closed. A `DEFINE` may share one that another member had.
+    fn existed(&self, object: &Closable, others: &Others) -> bool {
+        let members = others.names().iter().chain([self.executor.name()]);
+        members
+            .filter_map(|name| self.all_before.queue_managers.get(name))
             .any(|it| object.id(it).is_some())
     }
 
@@ -411,8 +409,8 @@ impl Check<'_> {
             (None, Action::Delete { kind, name } | Action::DeleteAlone { kind, name }) => {
                 match (kind, QueueName::new(name)) {
                     (DeleteKind::Channel, _) => {
-                        if let Some(sender) =
-                            Closable::sender(objects, name).filter(|it| self.existed(it))
+                        if let Some(sender) = Closable::sender(objects, name)
+                            .filter(|it| self.existed(it, &others(name)))
                         {
                             self.needs.idle.add(position, sender, others(name));
                         }
@@ -437,7 +435,8 @@ impl Check<'_> {
             executor.check_idle(&queue, &others).await?;
             return Err(Answer::failed(ReasonCode::OBJECT_IN_USE, queue.as_str()).into());
         }
-        if let Some(queue) = Some(Closable::Queue(queue)).filter(|it| self.existed(it)) {
+        let queue = Closable::Queue(queue);
+        if self.existed(&queue, &others) {
             self.needs.idle.add(position, queue, others);
         }
         Ok(())
