@@ -7,7 +7,7 @@ use ferrymq_objects::{
 use ferrymq_types::QueueManagerName;
 use xxhash_rust::xxh3::Xxh3;
 
-/// A part of the definitions that a command's checks have read. An empty topic name stands for all topic objects.
+/// A part of the definitions that a command's checks have read. An empty object name stands for all such objects.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Dependency {
@@ -17,6 +17,8 @@ pub enum Dependency {
     Topic(String),
     /// The subscriptions that name a topic object, on the queue manager and on members of uniform clusters.
     TopicUsers(String),
+    /// The last changes of the objects with this name on the other members of uniform clusters.
+    Namesakes(String),
     /// The queue manager's CHLAUTH records.
     ChannelRules,
     /// No CHLAUTH record conflicts with the one that a single command sets. Others may change, so concurrent scripts do not hinder each other.
@@ -31,6 +33,8 @@ impl std::fmt::Display for Dependency {
             Self::Topic(name) => write!(f, "TOPIC({name})"),
             Self::TopicUsers(name) if name.is_empty() => f.write_str("the subscriptions"),
             Self::TopicUsers(name) => write!(f, "the subscriptions of TOPIC({name})"),
+            Self::Namesakes(name) if name.is_empty() => f.write_str("another member's objects"),
+            Self::Namesakes(name) => write!(f, "{name} on another member"),
             Self::ChannelRules | Self::NoConflictingRule => f.write_str("the CHLAUTH records"),
         }
     }
@@ -42,10 +46,10 @@ fn text<'a>(object: &'a KeptObject, keyword: &str) -> &'a str {
 }
 
 impl Dependency {
-    /// The same for all topic objects.
+    /// The same for all objects.
     #[must_use]
     pub fn without_name(mut self) -> Self {
-        if let Self::Topic(name) | Self::TopicUsers(name) = &mut self {
+        if let Self::Topic(name) | Self::TopicUsers(name) | Self::Namesakes(name) = &mut self {
             name.clear();
         }
         self
@@ -56,6 +60,7 @@ impl Dependency {
             Self::Members(name) => ("members", name),
             Self::Topic(name) => ("topic", name),
             Self::TopicUsers(name) => ("topic users", name),
+            Self::Namesakes(name) => ("namesakes", name),
             Self::ChannelRules => ("channel rules", ""),
             Self::NoConflictingRule => ("no conflicting rule", ""),
         }
@@ -65,7 +70,8 @@ impl Dependency {
         let all = [
             Self::Members(name.clone()),
             Self::Topic(name.clone()),
-            Self::TopicUsers(name),
+            Self::TopicUsers(name.clone()),
+            Self::Namesakes(name),
             Self::ChannelRules,
             Self::NoConflictingRule,
         ];
@@ -102,7 +108,7 @@ impl Dependency {
             }
         };
         let wanted = self.kind_and_name().1.trim();
-        let is_wanted = |topic: &str| !topic.is_empty() && (wanted.is_empty() || topic == wanted);
+        let is_wanted = |name: &str| !name.is_empty() && (wanted.is_empty() || name == wanted);
         for (name, objects) in &definitions.queue_managers {
             let cluster = objects.attributes.uniform_cluster();
             match (self, cluster) {
@@ -127,6 +133,15 @@ impl Dependency {
                                 topic,
                                 text(user, "TOPICSTR"),
                             ]);
+                        }
+                    }
+                }
+                (Self::Namesakes(_), Some(_)) if name != me => {
+                    for (key, last) in &objects.changes {
+                        if let DefinitionKey::Object(_, object) = key
+                            && is_wanted(object)
+                        {
+                            add(&[name.as_str(), object, &last.index.to_string()]);
                         }
                     }
                 }

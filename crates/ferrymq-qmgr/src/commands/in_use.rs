@@ -102,13 +102,16 @@ impl Executor<'_> {
         }
     }
 
-    /// Closes an object on all members, or on none if it is in use or has messages on one.
+    /// Closes an object on all members that have it, or on none if it is in use or has messages on one.
     pub(super) async fn close_idle(
         &self,
         object: &Closable,
         others: &Others,
     ) -> Result<(), Box<Answer>> {
+        let is_here = object.id(&self.objects()).is_some();
         match object {
+            Closable::Queue(_) if !is_here => others.close(ChangeStep::CloseForChange, None).await,
+            Closable::Sender(_) if !is_here => others.close(ChangeStep::CloseSender, None).await,
             Closable::Queue(queue) => {
                 others.close(ChangeStep::CloseForChange, None).await?;
                 self.close(queue, Closing::Change, others).await.map(drop)
@@ -271,9 +274,12 @@ impl Executor<'_> {
         };
         if outcome != Err(ReasonCode::IN_DOUBT) {
             let (objects, index) = (self.objects(), outcome.unwrap_or_default());
-            closed.retain(|(object, _)| object.id(&objects).is_some());
+            let is_here = |(object, _): &ClosedObject| object.id(&objects).is_some();
+            // A plan that failed may have closed an object that only other members have.
+            closed.retain(|it| outcome.is_err() || is_here(it));
             let steps = closed
                 .iter()
+                .filter(|it| is_here(it))
                 .map(|(object, _)| self.release_here(object, holder));
             run_together(steps.collect()).await;
             return release_elsewhere(&closed, index).await;

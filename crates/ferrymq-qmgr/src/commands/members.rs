@@ -260,6 +260,10 @@ impl Others {
         &self.names
     }
 
+    pub(super) fn retain(&mut self, keeps: impl FnMut(&QueueManagerName) -> bool) {
+        self.names.retain(keeps);
+    }
+
     /// Runs a step on all of them. The answer names the first that fails with another reason than `tolerated`.
     pub(super) async fn run(
         &self,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use ferrymq_engine::FALLBACK_QUEUE;
 use ferrymq_metadata::{Dependency, Plan, PlanWriter, Preconditions, ProposeError};
-use ferrymq_mqsc::{Answer, Statement, definitions};
+use ferrymq_mqsc::{Answer, Statement};
 use ferrymq_objects::{
     Action, Applied, CommandError, DefinitionKey, Definitions, DeleteKind, KeptKind, KeptName,
     ObjectKind, QueueManager, RETAINED_QUEUE,
@@ -27,7 +27,7 @@ use crate::ids;
 use crate::memory::PlanRun;
 use crate::queue_managers::Closable;
 
-/// The leader reads all subscriptions for each. A plan with more depends on all topic objects instead.
+/// The leader reads many definitions for each. A plan with more depends on all such objects instead.
 const NAMED_DEPENDENCIES_MAX: usize = 16;
 
 /// The commands of a plan that have passed.
@@ -35,7 +35,7 @@ pub(super) struct Checked {
     /// `None` if it changes no definition.
     pub(super) entry: Result<Option<Plan>, ProposeError>,
     pub(super) needs: Needs,
-    before: Arc<Definitions>,
+    pub(super) before: Arc<Definitions>,
     pub(super) after: Definitions,
     _subscriptions: Prepared,
 }
@@ -43,12 +43,6 @@ pub(super) struct Checked {
 impl Checked {
     pub(super) fn preconditions(&self, me: &QueueManagerName) -> Preconditions {
         Preconditions::new(&self.before, me, self.needs.dependencies.keys().cloned())
-    }
-
-    /// Whether the definitions of `me` end as they began.
-    pub(super) fn is_unchanged(&self, me: &QueueManagerName) -> bool {
-        let own = |all: &Definitions| all.queue_managers.get(me).map(|it| definitions(it));
-        own(&self.before) == own(&self.after)
     }
 
     pub(super) async fn late_refusals(&self, call: &PlanCall<'_>) -> Refusals {
@@ -343,12 +337,26 @@ impl Check<'_> {
         all
     }
 
-    /// An object that is new on every member is not in use, and cannot be closed. A `DEFINE` may share one that another member had.
-    fn existed(&self, object: &Closable, others: &Others) -> bool {
-        let members = others.names().iter().chain([self.executor.name()]);
-        members
-            .filter_map(|name| self.all_before.queue_managers.get(name))
-            .any(|it| object.id(it).is_some())
+    /// Has an object closed on the members that have it before the plan. A `DEFINE` may share one that was another member's own.
+    fn close_later(
+        &mut self,
+        position: usize,
+        action: &Action,
+        object: Closable,
+        mut others: Others,
+    ) {
+        let is_here = object.id(&self.before).is_some();
+        // The base version covers only this member's definitions.
+        if !(others.names().is_empty() || (is_here && self.before.shares_object_of(action))) {
+            let name = QueueName::mq_form(object.name()).into_owned();
+            self.needs
+                .add_dependency(position, Dependency::Namesakes(name));
+        }
+        let members = &self.all_before.queue_managers;
+        others.retain(|name| members.get(name).is_some_and(|it| object.id(it).is_some()));
+        if is_here || !others.names().is_empty() {
+            self.needs.idle.add(position, object, others);
+        }
     }
 
     fn refusal(&self, error: &CommandError) -> Answer {
@@ -409,14 +417,13 @@ impl Check<'_> {
             (None, Action::Delete { kind, name } | Action::DeleteAlone { kind, name }) => {
                 match (kind, QueueName::new(name)) {
                     (DeleteKind::Channel, _) => {
-                        if let Some(sender) = Closable::sender(objects, name)
-                            .filter(|it| self.existed(it, &others(name)))
-                        {
-                            self.needs.idle.add(position, sender, others(name));
+                        let others = others(name);
+                        if let Some(sender) = Closable::sender(objects, name) {
+                            self.close_later(position, action, sender, others.clone());
                         }
                         return later(
                             &mut self.needs,
-                            LateCheck::ChannelUnused(name.clone(), others(name)),
+                            LateCheck::ChannelUnused(name.clone(), others),
                         );
                     }
                     (DeleteKind::Kind(SUBSCRIPTION), _) => {
@@ -435,10 +442,7 @@ impl Check<'_> {
             executor.check_idle(&queue, &others).await?;
             return Err(Answer::failed(ReasonCode::OBJECT_IN_USE, queue.as_str()).into());
         }
-        let queue = Closable::Queue(queue);
-        if self.existed(&queue, &others) {
-            self.needs.idle.add(position, queue, others);
-        }
+        self.close_later(position, action, Closable::Queue(queue), others);
         Ok(())
     }
 }

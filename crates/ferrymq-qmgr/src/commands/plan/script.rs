@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use ferrymq_metadata::{PROPOSED_TOGETHER_MAX, ProposeError};
-use ferrymq_mqsc::{Answer, ScriptGuard, Statement, parse, without_secrets};
-use ferrymq_objects::{Command, OperatorMessage};
+use ferrymq_mqsc::{Answer, ScriptGuard, Statement, definitions, parse, without_secrets};
+use ferrymq_objects::{Command, Definitions, OperatorMessage};
 use ferrymq_proto::status::CallError;
-use ferrymq_types::ReasonCode;
+use ferrymq_types::{QueueManagerName, ReasonCode};
 use tracing::warn;
 
 use super::check::{self, Checked, Purpose};
@@ -76,7 +76,13 @@ impl Executor<'_> {
         } else if !late.is_empty() {
             return Err(Failure::Refused(candidates.renumber(late)));
         } else if may_apply {
-            let failed = match Box::pin(accepted.call(self).commit(checked)).await {
+            let is_fatal = |index: usize, answer: &Answer| {
+                accepted
+                    .positions
+                    .get(index)
+                    .is_some_and(|it| is_fatal(*it, answer))
+            };
+            let failed = match Box::pin(accepted.call(self).commit(checked, &is_fatal)).await {
                 Err(Failure::Refused(late)) => Err(Failure::Refused(accepted.renumber(late))),
                 other => other,
             };
@@ -94,7 +100,11 @@ impl Executor<'_> {
 
 impl PlanCall<'_> {
     /// Returns the commands that failed although others were applied.
-    async fn commit(&self, checked: Checked) -> Result<Refusals, Failure> {
+    async fn commit(
+        &self,
+        checked: Checked,
+        is_fatal: &(impl Fn(usize, &Answer) -> bool + Sync),
+    ) -> Result<Refusals, Failure> {
         let obstacle = if checked.after.command_version < Command::VERSION_OF_PLANS {
             "the upgrade is not confirmed"
         } else if matches!(checked.entry, Err(ProposeError::TooLarge { .. })) {
@@ -113,30 +123,41 @@ impl PlanCall<'_> {
         if self.commands.len() > 1 && (cluster.is_some() || self.local.handle.is_replicated()) {
             warn!(id = "FMQ9104W", qmgr = %self.local.handle.name(), "the definitions of the startup scripts take effect one by one, because {obstacle}");
         }
-        Box::pin(self.run_one_by_one()).await
+        Box::pin(self.run_one_by_one(is_fatal)).await
     }
 
     /// Returns whether the commands change no definition. They then only have their effects on messages.
     async fn skip_unchanged(&self, checked: &Checked) -> bool {
-        let deletes = |it: &String| matches!(parse(it), Ok(Statement::Delete { .. }));
-        if self.commands.iter().any(deletes) || !checked.is_unchanged(self.local.handle.name()) {
+        if self.commands.iter().any(|it| deletes(it))
+            || !is_unchanged(self.local.handle.name(), &checked.before, &checked.after)
+        {
             return false;
         }
         self.log_warnings(&Box::pin(apply::follow_up(&self.executor(), &checked.needs)).await);
         true
     }
 
-    async fn run_one_by_one(&self) -> Result<Refusals, Failure> {
+    async fn run_one_by_one(
+        &self,
+        is_fatal: &(impl Fn(usize, &Answer) -> bool + Sync),
+    ) -> Result<Refusals, Failure> {
         let mut answers = Vec::with_capacity(self.commands.len());
         let mut guard = ScriptGuard::default();
-        for some in self.commands.chunks(PROPOSED_TOGETHER_MAX) {
+        // An application can make a deletion fail after its check.
+        let parts = self.commands.split_inclusive(|it| deletes(it));
+        for some in Vec::from_iter(parts.flat_map(|it| it.chunks(PROPOSED_TOGETHER_MAX))) {
+            let mut has_ended = false;
             let batch = run_all(self.server, self.local, some, self.who, None, self.seen);
             for (command, answer) in some.iter().zip(Box::pin(batch).await) {
                 guard.note(command, answer.reason, &answer.lines);
                 if guard.is_interrupted() {
                     return Err(Failure::whole(answer.reason, answer.lines.join(" ")));
                 }
+                has_ended |= !answer.is_done() && is_fatal(answers.len(), &answer);
                 answers.push(answer);
+            }
+            if has_ended {
+                break;
             }
         }
         let numbered = answers.into_iter().enumerate();
@@ -148,6 +169,20 @@ impl PlanCall<'_> {
             warn!(id = "FMQ9106W", qmgr = %self.local.handle.name(), "startup scripts: {remark}");
         }
     }
+}
+
+fn deletes(command: &str) -> bool {
+    matches!(parse(command), Ok(Statement::Delete { .. }))
+}
+
+/// Whether the definitions of `me` end as they began.
+pub(in crate::commands) fn is_unchanged(
+    me: &QueueManagerName,
+    before: &Definitions,
+    after: &Definitions,
+) -> bool {
+    let own = |all: &Definitions| all.queue_managers.get(me).map(|it| definitions(it));
+    own(before) == own(after)
 }
 
 /// Some commands of a script, and their positions in it.
