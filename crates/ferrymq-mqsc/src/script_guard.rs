@@ -23,8 +23,8 @@ pub struct ScriptGuard {
     interruption: Option<ReasonCode>,
     /// Queues on which a `MOVE` has left messages.
     unmoved: BTreeSet<QueueName>,
-    /// Its source may be any queue.
-    has_invalid_move: bool,
+    /// The source of each `MOVE` that may be misspelt, and so stand for any queue. `None` for a syntax error.
+    doubtful: BTreeSet<Option<QueueName>>,
 }
 
 impl ScriptGuard {
@@ -38,15 +38,30 @@ impl ScriptGuard {
         }
         let Ok(statement) = parse(command) else {
             let verb = command.split_whitespace().next().unwrap_or_default();
-            self.has_invalid_move |= verb.eq_ignore_ascii_case("MOVE")
-                || command.to_ascii_uppercase().contains("TOQLOCAL");
+            if verb.eq_ignore_ascii_case("MOVE")
+                || command.to_ascii_uppercase().contains("TOQLOCAL")
+            {
+                self.doubtful.insert(None);
+            }
             return;
         };
         // That is the answer of a former active replica.
         if is_change(&statement) && (is_interruption(reason) || has("AMQ8146E")) {
             self.interruption = Some(reason);
         }
+        // A script that deletes the source has spelt it as meant, and may have run before.
+        if let Statement::Delete { name, .. } = &statement
+            && let Ok(queue) = QueueName::new(name)
+        {
+            self.doubtful.remove(&Some(queue));
+        }
         if let Statement::MoveQueue { from, .. } = statement {
+            // These answers show that the source exists.
+            if reason == ReasonCode::NONE || has("FMQ8053E") || has("FMQ8316I") {
+                self.doubtful.remove(&Some(from.clone()));
+            } else {
+                self.doubtful.insert(Some(from.clone()));
+            }
             if is_complete {
                 self.unmoved.remove(&from);
             } else {
@@ -69,7 +84,7 @@ impl ScriptGuard {
     /// The answer to a command that must not run.
     #[must_use]
     pub fn refusal(&self, command: &str) -> Option<Answer> {
-        if self.interruption.is_none() && self.unmoved.is_empty() && !self.has_invalid_move {
+        if self.interruption.is_none() && self.unmoved.is_empty() && self.doubtful.is_empty() {
             return None;
         }
         let statement = parse(command)
@@ -82,7 +97,7 @@ impl ScriptGuard {
             (reason, text)
         } else {
             let queue = purged_queue(&statement)
-                .filter(|it| self.has_invalid_move || self.unmoved.contains(it))?;
+                .filter(|it| !self.doubtful.is_empty() || self.unmoved.contains(it))?;
             let text = format!(
                 "Not run, because an earlier MOVE may have left messages on {queue}. Move them, or run this command alone."
             );
@@ -124,8 +139,8 @@ mod tests {
     const LATER: [&str; 7] = [
         "CLEAR QLOCAL(A)",
         "DELETE QLOCAL(A) PURGE",
-        "DELETE QLOCAL(A)",
         "CLEAR QLOCAL(C)",
+        "DELETE QLOCAL(A)",
         "DEFINE CHANNEL(C) CHLTYPE(SVRCONN)",
         "START CHANNEL(C)",
         "DISPLAY QLOCAL(A)",
@@ -135,18 +150,23 @@ mod tests {
     fn only_commands_that_depend_on_a_failure_are_refused() {
         let (done, full) = (ReasonCode::NONE, ReasonCode::Q_FULL);
         let locked = Answer::queue_moved(1, 1, None);
+        let unknown = ReasonCode::UNKNOWN_OBJECT_NAME;
         let absent = ReasonCode::Q_MGR_NOT_AVAILABLE;
         for (earlier, count) in [
             (vec![(MOVE, done, "")], 0),
-            (vec![(MOVE, full, "")], 2),
+            (vec![(MOVE, full, "FMQ8053E")], 2),
+            (vec![(MOVE, ReasonCode::Q_NOT_EMPTY, "FMQ8316I")], 2),
+            (vec![(MOVE, unknown, "")], 3),
+            (vec![(MOVE, unknown, ""), (LATER[1], unknown, "")], 2),
+            (vec![("MOVE QLOCAL(TYPO) TOQLOCAL(B)", unknown, "")], 3),
             (vec![(MOVE, done, "FMQ9760W")], 2),
             (vec![(MOVE, done, locked.lines[1].as_str())], 2),
             (vec![(MOVE, full, ""), (MOVE, done, "")], 0),
             (vec![(MOVE, ReasonCode::STOPPING, "")], 6),
             (vec![(LATER[4], ReasonCode::NO_QUORUM, "")], 6),
             (vec![(LATER[4], ReasonCode::IN_DOUBT, "")], 6),
-            (vec![(LATER[2], absent, "AMQ8146E")], 6),
-            (vec![(LATER[2], absent, "FMQ9661E")], 0),
+            (vec![(LATER[3], absent, "AMQ8146E")], 6),
+            (vec![(LATER[3], absent, "FMQ9661E")], 0),
             (vec![(LATER[6], absent, "AMQ8146E")], 0),
         ] {
             let mut guard = ScriptGuard::default();

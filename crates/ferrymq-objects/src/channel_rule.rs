@@ -395,7 +395,8 @@ impl ChannelRule {
     }
 
     /// Whether it is the record that `other` means: of the same type and profile, recognising the same partners.
-    fn is_same(&self, other: &Self) -> bool {
+    #[must_use]
+    pub fn is_same(&self, other: &Self) -> bool {
         self.rule_type == other.rule_type
             && self.address == other.address
             && self.peer_name == other.peer_name

@@ -15,6 +15,7 @@ mod completing;
 mod displaying;
 mod exporting;
 mod importing;
+mod interim_access;
 mod kept;
 mod odd_forms;
 mod parsing;

@@ -304,7 +304,8 @@ impl Script {
         if let Some(response) = self.ahead.pop_front() {
             return Ok(self.keep(command, &response));
         }
-        if let Some(refusal) = self.guard.refusal(&command).filter(|_| !self.is_shell) {
+        let is_guarded = self.connected.is_some() && !self.is_shell;
+        if let Some(refusal) = self.guard.refusal(&command).filter(|_| is_guarded) {
             self.answer(command, &refusal);
             return Ok(false);
         }

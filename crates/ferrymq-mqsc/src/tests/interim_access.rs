@@ -1,0 +1,149 @@
+//! The states of generated scripts, judged by the functions that admit real callers.
+
+use std::collections::BTreeSet;
+
+use ferrymq_authority::{Applicant, Identity, User, admit, check_user, records_decide, rights};
+use ferrymq_objects::{Authority, AuthorityObject, DefinitionKey, QueueManager};
+use proptest::prelude::Rng as _;
+use proptest::test_runner::{RngAlgorithm, TestRng};
+
+use crate::{InterimAccess, Rehearsal, parse};
+
+const BASE: &str = "DEFINE QLOCAL(PAY.EU);DEFINE QLOCAL('pay-slips');DEFINE QALIAS(IN) TARGET(PAY.EU);DEFINE CHANNEL(A) CHLTYPE(SVRCONN);ALTER QMGR AUTHREC(ENABLED)";
+
+/// `#` stands for the object type and a user.
+const COMMANDS: &str = "\
+DEFINE CHANNEL(A) CHLTYPE(SVRCONN) REPLACE
+DEFINE CHANNEL(B) CHLTYPE(SVRCONN) MCAUSER('eve') REPLACE
+ALTER CHANNEL(A) CHLTYPE(SVRCONN) MCAUSER('bob')
+DELETE CHANNEL(A)
+SET CHLAUTH(*) TYPE(ADDRESSMAP) ADDRESS('*') USERSRC(NOACCESS)
+SET CHLAUTH(*) TYPE(ADDRESSMAP) ACTION(REMOVEALL)
+SET CHLAUTH(A) TYPE(ADDRESSMAP) ADDRESS('10.*') MCAUSER('eve')
+SET CHLAUTH(A) TYPE(ADDRESSMAP) ADDRESS('10.0.0.2') USERSRC(NOACCESS)
+SET CHLAUTH(*) TYPE(BLOCKUSER) USERLIST('eve')
+SET CHLAUTH(A) TYPE(BLOCKUSER) USERLIST('bob')
+ALTER QMGR CHLAUTH(DISABLED)
+ALTER QMGR CHLAUTH(ENABLED)
+ALTER QMGR AUTHREC(DISABLED)
+ALTER QMGR AUTHREC(ENABLED)
+ALTER QALIAS(IN) TARGET('pay-slips')
+ALTER QALIAS(IN) TARGET(PAY.EU)
+SET AUTHREC PROFILE(IN) # AUTHADD(GET)
+SET AUTHREC PROFILE('**') # AUTHADD(GET)
+SET AUTHREC PROFILE('**') # AUTHRMV(GET)
+SET AUTHREC PROFILE('*.EU') # AUTHADD(GET)
+SET AUTHREC PROFILE('PAY.*') # AUTHADD(NONE)
+SET AUTHREC PROFILE('pay-slips') # AUTHADD(NONE)
+DELETE AUTHREC PROFILE('pay-slips') #";
+
+/// The state after each command that is accepted.
+fn run(definitions: &mut Rehearsal, script: &str) -> Vec<(QueueManager, Option<DefinitionKey>)> {
+    let script = script.replace('#', "OBJTYPE(QUEUE) PRINCIPAL('eve')");
+    let state = |command| {
+        let action = parse(command).unwrap().action().unwrap();
+        definitions.apply(action.clone()).ok()?;
+        Some((definitions.queue_manager().clone(), action.key()))
+    };
+    script.split(';').filter_map(state).collect()
+}
+
+/// Who can get from which local queue.
+fn reachable(objects: &QueueManager) -> BTreeSet<String> {
+    let mut found = BTreeSet::new();
+    for (name, channel) in objects
+        .channels
+        .iter()
+        .filter(|(it, _)| it.as_str().len() == 1)
+    {
+        let fixed = channel.setting("MCAUSER").unwrap();
+        for (address, caller) in [
+            ("10.0.0.1", "bob"),
+            ("10.0.0.2", "bob"),
+            ("11.0.0.1", "eve"),
+        ] {
+            let applicant = Applicant {
+                channel: name.as_str(),
+                address: address.parse().unwrap(),
+                certificate: None,
+                issuer: None,
+                identity: Identity::Client(caller),
+            };
+            let Ok(admission) = admit(objects, &applicant) else {
+                continue;
+            };
+            let user = admission
+                .user
+                .or(fixed.as_str().filter(|it| !it.is_empty()))
+                .unwrap_or(caller);
+            let user = User {
+                name: user.to_owned(),
+                ..User::default()
+            };
+            for queue in ["PAY.EU", "pay-slips", "IN"] {
+                let may_get = !records_decide(objects)
+                    || rights(objects, &user, AuthorityObject::Queue, queue)
+                        .contains(&Authority::Get);
+                if may_get && check_user(objects, name.as_str(), &user.name, false).is_ok() {
+                    let (local, _) = objects.resolve_for_input(&queue.parse().unwrap()).unwrap();
+                    found.insert(format!("{address} {}", local.base.name));
+                }
+            }
+        }
+    }
+    found
+}
+
+#[test]
+fn an_accepted_state_gives_only_the_access_from_before_or_after() {
+    let (all, mut base) = (Vec::from_iter(COMMANDS.lines()), Rehearsal::new());
+    run(&mut base, BASE);
+    let mut random = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
+    let (mut accepted, mut exposing) = (0, 0);
+    for _ in 0..300 {
+        let [earlier, script] = [6, 4].map(|count| {
+            Vec::from_iter((0..count).map(|_| all[random.next_u32() as usize % all.len()]))
+                .join(";")
+        });
+        let mut definitions = base.clone();
+        run(&mut definitions, &earlier);
+        let before = definitions.queue_manager().clone();
+        let states = run(&mut definitions, &script);
+        let after = definitions.queue_manager();
+        let meant = &reachable(&before) | &reachable(after);
+        let mut access = InterimAccess::new(&before, after);
+        for (state, key) in &states {
+            let is_accepted = access.check(state, key.as_ref()).is_ok();
+            let afresh = InterimAccess::new(&before, after).check(state, None);
+            assert_eq!(is_accepted, afresh.is_ok(), "{earlier}\n{script}");
+            let is_safe = reachable(state).is_subset(&meant);
+            assert!(is_safe || !is_accepted, "{earlier}\n{script}");
+            if !is_accepted {
+                exposing += usize::from(!is_safe);
+                break;
+            }
+            accepted += 1;
+        }
+    }
+    assert!(accepted > 500 && exposing > 10, "{accepted} {exposing}");
+}
+
+#[test]
+fn usual_orders_are_accepted() {
+    for script in [
+        "DEFINE QLOCAL(NEW);DELETE QLOCAL(PAY.EU);DEFINE QALIAS(PAY.EU) TARGET(NEW);SET AUTHREC PROFILE(PAY.EU) # AUTHADD(PUT)",
+        "SET AUTHREC PROFILE('PAY.*') # AUTHADD(NONE);SET AUTHREC PROFILE('**') # AUTHADD(GET)",
+        "DEFINE QLOCAL(NEW);ALTER CHANNEL(A) CHLTYPE(SVRCONN) MCAUSER('bob')",
+        "SET CHLAUTH(*) TYPE(BLOCKADDR) ADDRLIST('11.*');ALTER CHANNEL(A) CHLTYPE(SVRCONN) MCAUSER('bob')",
+        "SET CHLAUTH(B) TYPE(BLOCKUSER) USERLIST('bob');DEFINE CHANNEL(B) CHLTYPE(SVRCONN);SET AUTHREC PROFILE(IN) # AUTHADD(GET)",
+    ] {
+        let mut definitions = Rehearsal::new();
+        let (before, _) = run(&mut definitions, BASE).pop().unwrap();
+        let states = run(&mut definitions, script);
+        assert_eq!(states.len(), script.split(';').count(), "{script}");
+        let mut access = InterimAccess::new(&before, definitions.queue_manager());
+        for (state, key) in states {
+            assert_eq!(access.check(&state, key.as_ref()), Ok(()), "{script}");
+        }
+    }
+}
