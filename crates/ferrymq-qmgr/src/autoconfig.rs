@@ -12,9 +12,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_conversion::text_file::{self, Syntax};
-use ferrymq_mqsc::{ScriptCommand, ScriptGuard, Statement, fill_inserts, parse, read_script_with};
+use ferrymq_mqsc::{
+    Restrictions, ScriptCommand, ScriptGuard, Statement, fill_inserts, parse, read_script_with,
+};
 use ferrymq_objects::{Command, KeptKind, ObjectKind};
-use ferrymq_types::QueueManagerName;
+use ferrymq_types::{QueueManagerName, mqrccf};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::timeout;
 use tracing::{error, info, warn};
@@ -23,7 +25,7 @@ use crate::commands::CommandServer;
 use crate::commands::stages::{Refusal, Rules};
 use crate::commands::{self, FailedCommand, ScriptReport};
 use crate::error::RunError;
-use runner::Scripts;
+use runner::{Runner, Scripts};
 
 /// Longest script, in bytes.
 const SCRIPT_LENGTH_MAX: u64 = 64 * 1024 * 1024;
@@ -46,7 +48,7 @@ pub(crate) async fn run(server: &Arc<CommandServer>) -> Result<(), RunError> {
     locals.retain(|local| host.is_configured(local.handle.name()));
     if has_scripts && !host.metadata().awaits_confirmation() && locals.iter().any(commands::is_new)
     {
-        // In a new cluster they say so within seconds. If one is down, what only this release has is refused, and the rest is done.
+        // In a new cluster they say so within seconds. If one is down, what only this release has is refused.
         let mut applied = host.metadata().watch();
         let newest = applied.wait_for(|a| a.definitions.command_version >= Command::VERSION);
         drop(timeout(UPGRADE_WAIT, newest).await);
@@ -125,14 +127,8 @@ async fn run_on(server: &Arc<CommandServer>, name: &QueueManagerName) -> Result<
         is_strict: section.strict,
         ..Rules::default()
     };
-    let refusals = Box::pin(runner::run(
-        server,
-        name,
-        Scripts::EachStart,
-        commands,
-        rules,
-    ))
-    .await?;
+    let runner = Runner::new(server, name, Scripts::EachStart, commands, rules)?;
+    let refusals = Box::pin(runner.run(unread_restriction(server, name, &scripts))).await?;
     let reports = reports(&scripts, refusals);
     reports.iter().try_for_each(check)?;
     for report in &reports {
@@ -224,6 +220,30 @@ fn read_scripts(
         }
     }
     scripts
+}
+
+/// The cause of a cancellation, if a file or command that cannot be read may control access.
+fn unread_restriction(
+    server: &CommandServer,
+    name: &QueueManagerName,
+    scripts: &[Script],
+) -> Option<String> {
+    let commands = scripts.iter().flat_map(|(_, it)| it).flatten();
+    let texts = Vec::from_iter(commands.map(|it| it.text.clone()));
+    let definitions = server.host().metadata().definitions();
+    let restrictions = Restrictions::new(definitions.queue_managers.get(name)?, &texts);
+    scripts.iter().find_map(|(path, script)| {
+        let path = path.display();
+        match script {
+            Err(cause) => Some(format!("{path} may control access, and cannot be read: {cause}. Correct that")),
+            Ok(commands) => commands.iter().find_map(|command| {
+                let wrong = command.statement.as_ref().err()?;
+                restrictions.is_missed(&command.text, mqrccf::COMMAND_FAILED).then(|| {
+                    format!("line {} of {path} may control access, and is invalid ({}). Correct or remove it", wrong.line, wrong.why)
+                })
+            }),
+        }
+    })
 }
 
 /// The commands without a syntax error.

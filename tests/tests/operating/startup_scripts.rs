@@ -91,6 +91,77 @@ fn regression_no_purge_follows_a_mistyped_move() {
 }
 
 #[test]
+fn regression_no_grant_applies_while_its_restriction_cannot_be_read() {
+    let script = r#"
+        sed -i 's/"start.mqsc"], strict = true/"start.mqsc", "close.mqsc"]/' node.toml
+        echo 'DEFINE QLOCAL(PAY)' >start.mqsc; : >close.mqsc
+        serve; stop
+        echo "SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) GROUP('apps') AUTHADD(GET)" >>start.mqsc
+        records() { serve; grep -o 'FMQ9111E.*' log || true; [ $(ferrymq config export | grep -c apps) = $1 ]; stop; }
+        rm close.mqsc
+        records 0
+        echo "SET AUTHREC PROFILE(PAY) OBJTYPE(QUEUE) GROUP('apps') AUTHADD(NON)" >close.mqsc
+        records 0
+        sed -i s/NON/NONE/ close.mqsc
+        records 2
+    "#;
+    let errors = shell::run(&Home::new(), &format!("{NODE}{script}"));
+    assert_has(&errors, "close.mqsc may control access, and cannot be read");
+    assert_has(&errors, "close.mqsc may control access, and is invalid");
+}
+
+#[test]
+fn regression_a_node_does_not_serve_a_grant_that_a_crash_has_left_unrestricted() {
+    let script = r#"
+        sed -i 's/, strict = true//' node.toml
+        echo 'DEFINE QLOCAL(OLD); DEFINE QLOCAL(PAY); ALTER QMGR AUTHREC(ENABLED)' >start.mqsc
+        serve; stop
+        cat >start.mqsc <<END
+SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) GROUP('apps') AUTHADD(GET)
+MOVE QLOCAL(OLD) TOQLOCAL(PAY)
+SET AUTHREC PROFILE(PAY) OBJTYPE(QUEUE) GROUP('apps') AUTHADD(NONE)
+END
+        FERRYMQ_CRASH_AT=move.after_page serve && exit 1
+        mv start.mqsc away
+        serve && exit 1
+        : >start.mqsc
+        serve && exit 1
+        cat log
+        mv away start.mqsc
+        serve
+        [ $(ferrymq config export | grep -c apps) = 2 ]
+    "#;
+    assert_has(
+        &shell::run(&Home::new(), &format!("{NODE}{script}")),
+        "QM1 cannot serve, because its scripts have run in part",
+    );
+}
+
+#[test]
+fn regression_before_an_upgrade_is_confirmed_other_members_get_no_grant_before_its_restriction() {
+    let data = repository("tests/fixtures/release-47023ef/node.tar.gz");
+    let script = r#"
+        sed -i 's/"QM1"/&, "QM2", "QM3"/; s/"start.mqsc"], strict = true/"d"]/' node.toml
+        mkdir -p d/QM2
+        serve
+        for name in QM2 QM3; do ferrymq mqsc $name -q -e 'ALTER QMGR UNICLUS(NEW)'; done
+        stop
+        cat >script <<END
+DEFINE CHANNEL(SHOP) CHLTYPE(SVRCONN)
+SET CHLAUTH(SHOP) TYPE(BLOCKUSER) USERLIST('eve')
+END
+        definitions() { serve; cat log; [ $(ferrymq config export -m QM3 | grep -c SHOP) = $1 ]; stop; }
+        cat script >d/QM2/a.mqsc; definitions 0
+        tac script >d/QM2/a.mqsc; definitions 2
+    "#;
+    let script = format!("tar xzf '{}'{NODE}{script}", data.display());
+    assert_has(
+        &shell::run(&Home::new(), &script),
+        "channel SHOP lacks its final restrictions on QM3",
+    );
+}
+
+#[test]
 fn before_an_upgrade_is_confirmed_only_a_script_that_changes_something_runs() {
     let data = repository("tests/fixtures/release-47023ef/node.tar.gz");
     let script = r#"
@@ -136,8 +207,11 @@ fn a_first_start_names_a_restriction_that_needs_a_confirmed_upgrade() {
         sed -i 's/"QM1"/&, "QM2"/; s/mqsc = /first_start = /' node.toml
         echo "SET AUTHREC PROFILE('pay-slips') OBJTYPE(QUEUE) GROUP('g') AUTHADD(NONE)" >start.mqsc
         serve || cat log
-        : >start.mqsc
+        sed -i 's/NONE/INQ/' start.mqsc
+        serve && exit 1
+        sed -i 's/-slips/*/' start.mqsc
         serve
+        ferrymq mqsc QM2 -e 'DISPLAY AUTHREC' | grep -F 'pay*'
     "#;
     let script = format!("tar xzf '{}'{NODE}{script}", data.display());
     assert_has(
@@ -162,6 +236,7 @@ async fn without_a_majority_a_script_runs_up_to_its_first_change() {
     nodes.expect_logged(&["FMQ9048W"]);
     nodes.restart(1).await;
     let (report, _) = check(&nodes.run_line(1, "config autoconfig"), 10);
-    assert_has(&report, "6 commands, 2 failed");
-    assert_eq!(report.matches("FMQ9107E").count(), 2, "{report}");
+    // The STOP is among them, or the channel would stay stopped.
+    assert_has(&report, "6 commands, 3 failed");
+    assert_eq!(report.matches("FMQ9107E").count(), 3, "{report}");
 }

@@ -5,14 +5,15 @@
 
 use std::sync::Arc;
 
-use ferrymq_objects::{Action, Command, KeptKind, ObjectKind, UNICLUS};
-use ferrymq_types::{ClusterName, QueueManagerName};
+use ferrymq_mqsc::Restrictions;
+use ferrymq_objects::{Action, Command, UNICLUS};
+use ferrymq_types::{ClusterName, QueueManagerName, ReasonCode};
 use serde::{Deserialize, Serialize};
 use tracing::{error, info, warn};
 
 use super::progress_file::ProgressFile;
 use super::read_scripts;
-use super::runner::{self, Scripts};
+use super::runner::{self, Runner, Scripts};
 use crate::commands::CommandServer;
 use crate::commands::stages::Rules;
 use crate::error::RunError;
@@ -61,21 +62,17 @@ fn is_for_this_member(action: &Action) -> bool {
     action.sets_uniform_cluster() || action.defines_own_object()
 }
 
-/// Whether the other definitions could admit more callers without it.
-fn controls_access(action: &Action) -> bool {
-    let is_security = |kind| kind == ObjectKind::Kept(KeptKind::AuthenticationInformation);
-    match action {
-        Action::ChangeAuthorities { .. } | Action::SetChannelRule { .. } => true,
-        Action::Define { kind, .. } | Action::Alter { kind, .. } if is_security(*kind) => true,
-        Action::AlterQueueManager { attributes } | Action::Alter { attributes, .. } => {
-            let keywords = [
-                "AUTHREC", "CHLAUTH", "CONNAUTH", "MCAUSER", "PUTAUT", "SSLCAUTH", "SSLCIPH",
-                "SSLPEER",
-            ];
-            keywords.iter().any(|it| attributes.get(it).is_some())
-        }
-        _ => false,
-    }
+/// The first of the `deferred` steps without which the others could admit more callers.
+fn first_restriction<'a>(
+    server: &CommandServer,
+    name: &QueueManagerName,
+    deferred: &'a [Step],
+) -> Option<&'a Step> {
+    let definitions = server.host().metadata().definitions();
+    let restrictions = Restrictions::new(definitions.queue_managers.get(name)?, &[]);
+    deferred
+        .iter()
+        .find(|it| restrictions.is_missed(&it.command, ReasonCode::NODES_TOO_OLD))
 }
 
 /// Runs the scripts if the queue manager is new, or continues an unfinished run.
@@ -107,8 +104,12 @@ pub(super) async fn run(
                 }
                 steps.retain(|step| step.action().is_some_and(|it| is_for_this_member(&it)));
             }
+            check_confirmed(server, name, &steps)?;
             file.save(&Progress::Started)?;
-            apply(server, name, &steps, earlier.is_some()).await?
+            let deferred = apply(server, name, &steps, earlier.is_some()).await?;
+            // One of them may replace an object that the others have only now defined.
+            check_confirmed(server, name, &deferred)?;
+            deferred
         }
     };
     if deferred.is_empty() {
@@ -119,7 +120,7 @@ pub(super) async fn run(
         id = "FMQ9101W", qmgr = %name, commands = deferred.len(),
         "some first-start definitions will be applied when every node of the cluster has started and an upgrade is confirmed"
     );
-    if let Some(origin) = awaited_step(server, name, &deferred)? {
+    if let Some(Step { origin, .. }) = first_restriction(server, name, &deferred) {
         warn!(id = "FMQ9108W", qmgr = %name, "{origin} controls access and needs every node, so this node serves only when all have started");
         apply_deferred(server, name, deferred).await?;
         return finish(name, &file);
@@ -137,34 +138,27 @@ pub(super) async fn run(
     Ok(())
 }
 
-/// The origin of a deferred step without which the node must not serve.
-fn awaited_step(
+/// A node that waits for a restriction takes no command, so a lone one could never have its upgrade confirmed.
+fn check_confirmed(
     server: &CommandServer,
     name: &QueueManagerName,
-    deferred: &[Step],
-) -> Result<Option<String>, RunError> {
-    let mut needed = deferred
-        .iter()
-        .filter(|step| step.action().is_some_and(|it| controls_access(&it)))
-        .peekable();
-    let Some(first) = needed.peek() else {
-        return Ok(None);
-    };
-    let is_newest = |step: &Step| {
+    steps: &[Step],
+) -> Result<(), RunError> {
+    let metadata = server.host().metadata();
+    let enabled = metadata.definitions().command_version;
+    let version = |step: &Step| {
         step.action()
-            .is_some_and(|it| it.version() >= Command::VERSION)
+            .map_or(0, |it| it.suited_to(enabled).version())
     };
-    if !(server.host().metadata().awaits_confirmation() && deferred.iter().any(is_newest)) {
-        return Ok(Some(first.origin.clone()));
-    }
-    // A node that waits takes no command, so a lone one could never be confirmed.
-    let current = steps(server, name)?;
-    match needed.find(|step| current.iter().any(|it| it.command == step.command)) {
+    let deferred = Vec::from_iter(steps.iter().filter(|it| version(it) > enabled).cloned());
+    let needs_confirmation =
+        metadata.awaits_confirmation() && deferred.iter().any(|it| version(it) >= Command::VERSION);
+    match first_restriction(server, name, &deferred).filter(|_| needs_confirmation) {
         Some(step) => Err(failed(
             &step.origin,
-            "this command controls access, and is applied only after `ferrymq cluster upgrade --confirm`; to serve without it until then, take it out of the script",
+            "this command controls access, and can run only after `ferrymq cluster upgrade --confirm`; take the new queue manager out of node.qmgrs until then",
         )),
-        None => Ok(None),
+        None => Ok(()),
     }
 }
 
@@ -222,15 +216,10 @@ async fn apply(
         is_strict: true,
         defers: true,
         is_repeat,
+        ..Rules::default()
     };
-    let refusals = Box::pin(runner::run(
-        server,
-        name,
-        Scripts::FirstStart,
-        commands,
-        rules,
-    ))
-    .await?;
+    let runner = Runner::new(server, name, Scripts::FirstStart, commands, rules)?;
+    let refusals = Box::pin(runner.run(None)).await?;
     let mut deferred = Vec::new();
     for (position, step) in steps.iter().enumerate() {
         match refusals.get(&position) {

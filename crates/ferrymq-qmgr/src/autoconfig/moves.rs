@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use ferrymq_mqsc::{Statement, parse, purged_queue};
-use ferrymq_objects::DeleteKind;
+use ferrymq_objects::{DeleteKind, ObjectKind};
 use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
 use serde::{Deserialize, Serialize};
 use tracing::{info, warn};
@@ -119,10 +119,10 @@ pub(super) fn spare_all_queues(queue_manager: &QueueManagerName, commands: &mut 
     for command in commands.iter_mut().rev() {
         match parse(command) {
             Ok(Statement::Define {
-                kind: SUBSCRIPTION,
+                kind: kind @ (SUBSCRIPTION | ObjectKind::LocalQueue),
                 name,
                 ..
-            }) => defined_later.extend([name]),
+            }) => defined_later.extend([(DeleteKind::Kind(kind), name)]),
             Ok(Statement::StartChannel { name, .. }) => started_later.extend([name.to_string()]),
             // A change of the channel needs its STOP.
             Ok(Statement::Define { kind, name, .. } | Statement::Alter { kind, name, .. })
@@ -130,16 +130,26 @@ pub(super) fn spare_all_queues(queue_manager: &QueueManagerName, commands: &mut 
             {
                 started_later.remove(&name);
             }
-            // Without PURGE it could fail, and end a strict script.
-            Ok(Statement::Delete { purge: true, .. }) => skip(queue_manager, command, cause),
+            // It is only meant to empty the queue. Without PURGE it could fail, and end a strict script.
+            Ok(Statement::Delete {
+                kind,
+                name,
+                purge: true,
+                ..
+            }) if defined_later.contains(&(kind, name.clone())) => {
+                skip(queue_manager, command, cause)
+            }
             // A failure before the START would leave it stopped.
             Ok(Statement::StopChannel { name, .. }) if started_later.contains(name.as_str()) => {
                 skip(queue_manager, command, cause)
             }
             // A subscription that is meant to end must get no more publications.
             Ok(Statement::Delete {
-                name, purge: false, ..
-            }) if !defined_later.contains(&name) => {}
+                kind,
+                name,
+                purge: false,
+                ..
+            }) if !defined_later.contains(&(kind, name.clone())) => {}
             Ok(_) | Err(_) => keep_messages(queue_manager, command, cause),
         }
     }
@@ -188,6 +198,7 @@ mod tests {
             ("RESET CHANNEL(SAME)", false),
             ("CLEAR QLOCAL(A)", false),
             ("DELETE QLOCAL(A) PURGE", false),
+            ("DEFINE QLOCAL(A)", true),
             ("DELETE QLOCAL(B)", true),
             ("DELETE SUB(ENDED)", true),
             ("DELETE SUB(SAME)", false),
@@ -196,10 +207,15 @@ mod tests {
             ("START CHANNEL(CHANGED)", true),
         ];
         let mut commands = script.map(|(command, _)| command.to_owned());
-        spare_all_queues(&QueueManagerName::new("QM1").unwrap(), &mut commands);
+        let name = QueueManagerName::new("QM1").unwrap();
+        spare_all_queues(&name, &mut commands);
         assert_eq!(
             commands,
             script.map(|(command, runs)| if runs { command } else { "PING QMGR" })
         );
+        let mut commands =
+            ["DELETE QLOCAL(A) PURGE", "DEFINE QALIAS(A) TARGET(B)"].map(str::to_owned);
+        spare_all_queues(&name, &mut commands);
+        assert_eq!(parse(&commands[0]), parse("DELETE QLOCAL(A)"));
     }
 }

@@ -1,17 +1,17 @@
 //! Runs the commands of startup scripts stage by stage, and continues where a crash or a failover interrupted them (ADR 31).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_engine::Failure;
-use ferrymq_mqsc::{Statement, is_interruption, parse};
-use ferrymq_types::{QueueManagerName, ReasonCode};
+use ferrymq_mqsc::{ScriptGuard, Statement, is_interruption, parse};
+use ferrymq_types::{ChannelName, QueueManagerName, ReasonCode, mqrccf};
 use serde::{Deserialize, Serialize};
-use tracing::warn;
+use tracing::{error, warn};
 use xxhash_rust::xxh3::Xxh3;
 
-use super::moves::{Moves, is_drained, spare_all_queues};
+use super::moves::{Moves, is_drained, keep_messages, spare_all_queues};
 use super::progress_file::ProgressFile;
 use crate::commands::CommandServer;
 use crate::commands::stages::{Refusal, Rules, RunStage, StageResult, run_stage};
@@ -53,6 +53,7 @@ impl Scripts {
 
 /// Saved before each stage.
 #[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
 struct Progress {
     /// Of the queue manager's id and the commands. If it differs, they run from the first.
     digest: Option<u64>,
@@ -60,128 +61,372 @@ struct Progress {
     next: usize,
     refusals: BTreeMap<usize, Refusal>,
     moves: Moves,
-}
-
-/// Returns the refused commands by position. After one that the rules make fatal, no later stage has run.
-pub(crate) async fn run(
-    server: &Arc<CommandServer>,
-    name: &QueueManagerName,
-    scripts: Scripts,
-    mut commands: Vec<String>,
-    rules: Rules,
-) -> Result<BTreeMap<usize, Refusal>, RunError> {
-    let (host, file) = (server.host(), scripts.file(server.host(), name));
-    let digest = Some(digest(host, name, &commands));
-    let mut progress: Progress = file.load()?.unwrap_or_default();
-    let mut is_resumed = progress.digest == digest;
-    if !is_resumed {
-        progress = Progress {
-            digest,
-            ..progress.rewound()
-        };
-    }
-    progress
-        .moves
-        .spare_queues(host, name, &mut commands, progress.next);
-    let mut is_complete = true;
-    while is_complete && let Some(rest @ [_, ..]) = commands.get_mut(progress.next..) {
-        let moves_messages = match rest.first_mut().and_then(|it| progress.moves.before(it)) {
-            Some(source) => {
-                !is_drained(server.queue_managers().local(name).as_ref(), &source).await
-            }
-            None => false,
-        };
-        let is_repeat = std::mem::take(&mut is_resumed) || rules.is_repeat;
-        let rules = Rules { is_repeat, ..rules };
-        let result = match file.save(&progress) {
-            Err(cause) if moves_messages => Ok(StageResult {
-                length: 1,
-                refusals: [(0, skipped(ReasonCode::RESOURCE_PROBLEM, &cause))].into(),
-            }),
-            // A node with a full disk must start, so that it can be drained.
-            Ok(()) | Err(_) => run_patiently(server, name, scripts, rest, rules).await?,
-        };
-        let stage = match result {
-            Ok(stage) => stage,
-            Err(cause) => {
-                is_complete = false;
-                give_up(server, name, rest, cause.reason, rules).await
-            }
-        };
-        if let Some(first) = rest.first() {
-            progress.moves.after(first, &stage);
-        }
-        is_complete &= !stage
-            .refusals
-            .values()
-            .any(|it| rules.is_fatal(it.reason()));
-        progress.advance(stage);
-    }
-    let refusals = std::mem::take(&mut progress.refusals);
-    if is_complete {
-        progress
-            .moves
-            .forget_finished(server.queue_managers().local(name))
-            .await;
-    }
-    if progress.moves.is_empty() {
-        file.remove()?;
-    } else {
-        // If that fails, the next start continues at the saved stage.
-        drop(file.save(&progress.rewound()));
-    }
-    Ok(refusals)
+    /// The channels that the scripts have stopped.
+    stopped: BTreeSet<String>,
+    /// The definitions may expose messages until the scripts have run to their end.
+    must_finish: bool,
 }
 
 impl Progress {
-    fn rewound(self) -> Self {
-        Self {
-            moves: self.moves,
-            ..Self::default()
-        }
-    }
-
-    fn advance(&mut self, stage: StageResult) {
-        let start = self.next;
-        let position = |offset: u32| start.saturating_add(offset as usize);
-        let refusals = stage.refusals.into_iter();
-        self.refusals
-            .extend(refusals.map(|(offset, it)| (position(offset), it)));
-        self.next = position(stage.length);
+    fn rewind(&mut self, digest: Option<u64>) {
+        (self.digest, self.next) = (digest, 0);
+        self.refusals.clear();
     }
 }
 
-/// Repeats an interrupted stage. The inner error is the cause of one that is not to be repeated.
-async fn run_patiently(
-    server: &Arc<CommandServer>,
-    name: &QueueManagerName,
+/// Why the scripts end early.
+enum Ending {
+    /// A refusal that the rules make fatal.
+    Refused,
+    Interrupted(ReasonCode),
+    /// The remaining commands could expose messages. The text has the cause and the remedy.
+    Cancelled(String),
+}
+
+/// One run of a queue manager's scripts.
+pub(crate) struct Runner<'a> {
+    server: &'a Arc<CommandServer>,
+    name: &'a QueueManagerName,
     scripts: Scripts,
-    commands: &mut [String],
-    mut rules: Rules,
-) -> Result<Result<StageResult, Failure>, RunError> {
-    let (host, mut repeats, mut has_warned) = (server.host(), 0..REPEATS_MAX, false);
-    loop {
-        let cause = match run_where_active(server, name, commands, rules).await {
-            Err(cause) if host.is_configured(name) => cause,
-            result => return Ok(result),
+    rules: Rules,
+    /// As the scripts have them.
+    written: Vec<String>,
+    /// Without the purges that are unsafe.
+    commands: Vec<String>,
+    file: ProgressFile,
+    progress: Progress,
+    is_resumed: bool,
+}
+
+impl<'a> Runner<'a> {
+    pub(crate) fn new(
+        server: &'a Arc<CommandServer>,
+        name: &'a QueueManagerName,
+        scripts: Scripts,
+        written: Vec<String>,
+        rules: Rules,
+    ) -> Result<Self, RunError> {
+        let (host, file) = (server.host(), scripts.file(server.host(), name));
+        let digest = Some(digest(host, name, &written));
+        let mut progress: Progress = file.load()?.unwrap_or_default();
+        let is_resumed = progress.digest == digest;
+        if !is_resumed {
+            progress.rewind(digest);
+        }
+        let mut commands = written.clone();
+        progress
+            .moves
+            .spare_queues(host, name, &mut commands, progress.next);
+        Ok(Self {
+            server,
+            name,
+            scripts,
+            rules,
+            written,
+            commands,
+            file,
+            progress,
+            is_resumed,
+        })
+    }
+
+    /// Returns the refused commands by position. After one that the rules make fatal, no later stage has run.
+    ///
+    /// With a `cancellation`, no stage runs.
+    pub(crate) async fn run(
+        mut self,
+        cancellation: Option<String>,
+    ) -> Result<BTreeMap<usize, Refusal>, RunError> {
+        let was_unsafe = self.progress.must_finish;
+        let (metadata, name) = (self.server.host().metadata(), self.name);
+        let last_change = || {
+            metadata
+                .definitions()
+                .queue_managers
+                .get(name)?
+                .changes
+                .values()
+                .map(|it| it.index)
+                .max()
         };
-        // A single copy serves without a majority, so its start does not wait for one.
-        if scripts == Scripts::EachStart
-            && !host.is_replicated(name)
-            && (cause.reason == ReasonCode::NO_QUORUM || repeats.next().is_none())
+        let change_before = last_change();
+        // Their volume may not be mounted.
+        let cancellation = cancellation.or_else(|| {
+            (was_unsafe && self.commands.is_empty()).then(|| {
+                format!(
+                    "they are now empty. Restore them, or delete {} to serve as it is",
+                    self.file.path().display()
+                )
+            })
+        });
+        let mut ending = cancellation.map(Ending::Cancelled);
+        // A first start serves nobody until it has succeeded.
+        if ending.is_none()
+            && self.scripts == Scripts::EachStart
+            && !self.is_resumed
+            && self.commands.len() > 1
         {
-            return Ok(Err(cause));
+            ending = Box::pin(self.rehearse()).await?;
         }
-        // The nodes of a new cluster may still be electing a leader.
-        let is_expected = scripts == Scripts::FirstStart && is_interruption(cause.reason);
-        if !is_expected && !std::mem::replace(&mut has_warned, true) {
-            warn!(
-                id = "FMQ9105W", qmgr = %name, detail = cause.object,
-                "the startup scripts were interrupted ({}); this node continues them when it can, also after a restart", cause.reason
-            );
+        if ending.is_none() {
+            ending = Box::pin(self.run_stages()).await?;
         }
-        pause(host).await?;
-        rules.is_repeat = true;
+        self.progress.must_finish &= ending.is_some()
+            && (was_unsafe || self.progress.next > 0 || last_change() != change_before);
+        let is_replicated = self.server.host().is_replicated(self.name);
+        let serves = is_replicated || !(self.rules.is_strict || self.progress.must_finish);
+        if let Some(ending) = &ending {
+            Box::pin(self.skip_the_rest(ending, serves)).await;
+        } else {
+            let local = self.server.queue_managers().local(self.name);
+            self.progress.moves.forget_finished(local).await;
+        }
+        let refusals = std::mem::take(&mut self.progress.refusals);
+        if serves || ending.is_none() {
+            self.progress.stopped.clear();
+        }
+        if self.progress.moves.is_empty()
+            && self.progress.stopped.is_empty()
+            && !self.progress.must_finish
+        {
+            self.file.remove()?;
+        } else {
+            self.progress.rewind(None);
+            // If that fails, the next start continues at the saved stage.
+            drop(self.file.save(&self.progress));
+        }
+        match ending {
+            Some(Ending::Cancelled(cause)) if self.progress.must_finish => {
+                Err(RunError::Config(format!(
+                    "autoconfig.mqsc: {} cannot serve, because its scripts have run in part, and {cause}",
+                    self.name
+                )))
+            }
+            _ => Ok(refusals),
+        }
+    }
+
+    async fn rehearse(&mut self) -> Result<Option<Ending>, RunError> {
+        let rules = Rules {
+            is_rehearsal: true,
+            ..self.rules
+        };
+        Ok(match self.run_patiently(rules).await? {
+            Ok(result) => {
+                self.progress.must_finish |= result.must_finish;
+                result.cancellation.map(Ending::Cancelled)
+            }
+            Err(cause) => Some(Ending::Interrupted(cause.reason)),
+        })
+    }
+
+    async fn run_stages(&mut self) -> Result<Option<Ending>, RunError> {
+        let (mut guard, mut noted) = (ScriptGuard::default(), 0);
+        while let Some(first) = self.commands.get_mut(self.progress.next) {
+            let start = self.progress.next;
+            for (position, command) in self.written.iter().enumerate().take(start).skip(noted) {
+                match self.progress.refusals.get(&position) {
+                    Some(it) => guard.note(command, it.reason(), &it.lines),
+                    None => guard.note(command, ReasonCode::NONE, &[]),
+                }
+            }
+            noted = start;
+            if !guard.is_interrupted() && guard.refusal(first).is_some() {
+                keep_messages(self.name, first, "an earlier MOVE was refused");
+            }
+            let stage = match self.run_next_stage().await? {
+                Ok(stage) => stage,
+                Err(cause) => return Ok(Some(Ending::Interrupted(cause.reason))),
+            };
+            if let Some(first) = self.commands.get(start) {
+                self.progress.moves.after(first, &stage);
+            }
+            let is_fatal = stage
+                .refusals
+                .values()
+                .any(|it| self.rules.is_fatal(it.reason()));
+            let position = |offset: u32| start.saturating_add(offset as usize);
+            let refusals = stage.refusals.into_iter();
+            self.progress
+                .refusals
+                .extend(refusals.map(|(offset, it)| (position(offset), it)));
+            if is_fatal || stage.cancellation.is_some() {
+                return Ok(Some(
+                    stage
+                        .cancellation
+                        .map_or(Ending::Refused, Ending::Cancelled),
+                ));
+            }
+            self.progress.next = position(stage.length);
+        }
+        Ok(None)
+    }
+
+    /// Saves the progress first.
+    async fn run_next_stage(&mut self) -> Result<Result<StageResult, Failure>, RunError> {
+        let (local, mut moves_messages) = (self.server.queue_managers().local(self.name), false);
+        if let Some(first) = self.commands.get_mut(self.progress.next) {
+            if let Some(source) = self.progress.moves.before(first) {
+                moves_messages = !is_drained(local.as_ref(), &source).await;
+            }
+            if let Ok(Statement::StopChannel { name, .. }) = parse(first)
+                && !local.is_some_and(|it| it.channels.is_stopped(&name))
+            {
+                self.progress.stopped.insert(name.to_string());
+            }
+        }
+        let is_repeat = std::mem::take(&mut self.is_resumed) || self.rules.is_repeat;
+        match self.file.save(&self.progress) {
+            Err(cause) if moves_messages => Ok(Ok(StageResult {
+                length: 1,
+                refusals: [(0, unfinished(ReasonCode::RESOURCE_PROBLEM, &cause))].into(),
+                ..StageResult::default()
+            })),
+            // A node with a full disk must start, so that it can be drained.
+            Ok(()) | Err(_) => {
+                self.run_patiently(Rules {
+                    is_repeat,
+                    ..self.rules
+                })
+                .await
+            }
+        }
+    }
+
+    /// Repeats an interrupted stage. The inner error is the cause of one that is not to be repeated.
+    async fn run_patiently(
+        &mut self,
+        mut rules: Rules,
+    ) -> Result<Result<StageResult, Failure>, RunError> {
+        let (host, name) = (self.server.host(), self.name);
+        let (mut repeats, mut has_warned) = (0..REPEATS_MAX, false);
+        loop {
+            let rest = self
+                .commands
+                .get_mut(self.progress.next..)
+                .unwrap_or_default();
+            let cause = match run_where_active(self.server, name, rest, rules).await {
+                Err(cause) if host.is_configured(name) => cause,
+                result => return Ok(result),
+            };
+            // A single copy serves without a majority, so its start does not wait for one.
+            if self.scripts == Scripts::EachStart
+                && !(host.is_replicated(name) || self.progress.must_finish)
+                && (cause.reason == ReasonCode::NO_QUORUM || repeats.next().is_none())
+            {
+                return Ok(Err(cause));
+            }
+            // The nodes of a new cluster may still be electing a leader.
+            let is_expected = self.scripts == Scripts::FirstStart && is_interruption(cause.reason);
+            if !is_expected && !std::mem::replace(&mut has_warned, true) {
+                warn!(
+                    id = "FMQ9105W", qmgr = %name, detail = cause.object,
+                    "the startup scripts were interrupted ({}); this node continues them when it can, also after a restart", cause.reason
+                );
+            }
+            pause(host).await?;
+            rules.is_repeat = true;
+        }
+    }
+
+    /// If the queue manager `serves`, some channels still start.
+    async fn skip_the_rest(&mut self, ending: &Ending, serves: bool) {
+        let skipped = match ending {
+            Ending::Refused => None,
+            Ending::Interrupted(reason) => Some(unfinished(*reason, reason)),
+            Ending::Cancelled(cause) => {
+                let text = format!(
+                    "The startup scripts are cancelled, because {cause}, and restart the node."
+                );
+                error!(id = "FMQ9111E", qmgr = %self.name, "{text}");
+                Some(Refusal::new(
+                    mqrccf::COMMAND_FAILED,
+                    vec![format!("FMQ9111E: {text}")],
+                ))
+            }
+        };
+        let starts = if serves {
+            self.safe_starts()
+        } else {
+            BTreeSet::new()
+        };
+        for (position, command) in self
+            .commands
+            .iter_mut()
+            .enumerate()
+            .skip(self.progress.next)
+        {
+            let refusal = if starts.contains(&position) {
+                match run_where_active(
+                    self.server,
+                    self.name,
+                    std::slice::from_mut(command),
+                    self.rules,
+                )
+                .await
+                {
+                    Ok(stage) => stage.refusals.into_values().next(),
+                    Err(cause) => Some(unfinished(cause.reason, &cause.reason)),
+                }
+            } else {
+                skipped.clone()
+            };
+            if let Some(refusal) = refusal {
+                self.progress.refusals.entry(position).or_insert(refusal);
+            }
+        }
+    }
+
+    /// The position of each remaining `START CHANNEL` that undoes a stop of the scripts, or whose channel is neither stopped nor to be changed.
+    fn safe_starts(&self) -> BTreeSet<usize> {
+        let local = self
+            .server
+            .queue_managers()
+            .local(self.name)
+            .filter(|_| !self.rules.is_strict);
+        let (mut starts, mut changed) = (BTreeMap::new(), BTreeSet::new());
+        let setting = |name: &str, keyword: &str| {
+            let objects = local.as_ref()?.handle.objects();
+            objects
+                .channels
+                .get(&ChannelName::new(name).ok()?)?
+                .setting(keyword)
+        };
+        for (position, command) in self.commands.iter().enumerate().skip(self.progress.next) {
+            match parse(command) {
+                Ok(Statement::StartChannel { name, .. }) => starts.extend([(name, position)]),
+                Ok(Statement::StopChannel { name, .. }) => starts.retain(|it, _| *it != name),
+                Ok(
+                    Statement::Define {
+                        kind,
+                        name,
+                        attributes,
+                        ..
+                    }
+                    | Statement::Alter {
+                        kind,
+                        name,
+                        attributes,
+                        ..
+                    },
+                ) if kind.is_channel()
+                    && attributes
+                        .iter()
+                        .any(|(keyword, it)| setting(&name, keyword).as_ref() != Some(it)) =>
+                {
+                    changed.insert(name);
+                }
+                Ok(_) | Err(_) => {}
+            }
+        }
+        starts.retain(|name, _| {
+            self.progress.stopped.contains(name.as_str())
+                || (!changed.contains(name.as_str())
+                    && local
+                        .as_ref()
+                        .is_some_and(|it| !it.channels.is_stopped(name)))
+        });
+        starts.into_values().collect()
     }
 }
 
@@ -209,39 +454,11 @@ async fn run_where_active(
     answer.unwrap_or_else(|| Err(ReasonCode::STOPPING.into()))
 }
 
-fn skipped(reason: ReasonCode, cause: &impl core::fmt::Display) -> Refusal {
+fn unfinished(reason: ReasonCode, cause: &impl core::fmt::Display) -> Refusal {
     let text = format!(
         "FMQ9107E: The command could not finish ({cause}). It runs again at the next start."
     );
     Refusal::new(reason, vec![text])
-}
-
-/// Fails the remaining commands, which may depend on the interrupted stage. If the node is going to serve, channels are still stopped.
-async fn give_up(
-    server: &Arc<CommandServer>,
-    name: &QueueManagerName,
-    commands: &mut [String],
-    reason: ReasonCode,
-    rules: Rules,
-) -> StageResult {
-    let mut result = StageResult::default();
-    for command in commands {
-        let stops = matches!(parse(command), Ok(Statement::StopChannel { .. }));
-        let only = std::slice::from_mut(command);
-        let refusal = if !rules.is_strict
-            && stops
-            && let Ok(stage) = run_where_active(server, name, only, rules).await
-        {
-            stage.refusals.into_values().next()
-        } else {
-            Some(skipped(reason, &reason))
-        };
-        result
-            .refusals
-            .extend(refusal.map(|it| (result.length, it)));
-        result.length = result.length.saturating_add(1);
-    }
-    result
 }
 
 pub(super) async fn pause(host: &Host) -> Result<(), RunError> {

@@ -18,7 +18,7 @@ fn failed(failure: Failure, target: &QueueName) -> Answer {
 impl Executor<'_> {
     /// Moves all messages of a queue to another one, which has to be empty unless messages are to be added to its own.
     pub(super) async fn move_queue(&self, from: &QueueName, to: &QueueName, add: bool) -> Answer {
-        if !add && let Some(refusal) = self.refusal_unless_empty(to).await {
+        if !add && let Some(refusal) = self.refusal_unless_empty(from, to).await {
             return refusal;
         }
         let connection = self.local.handle.connect();
@@ -59,10 +59,17 @@ impl Executor<'_> {
         }
     }
 
-    pub(super) async fn refusal_unless_empty(&self, target: &QueueName) -> Option<Answer> {
+    pub(super) async fn refusal_unless_empty(
+        &self,
+        source: &QueueName,
+        target: &QueueName,
+    ) -> Option<Answer> {
         match depth(self.local, target).await {
             Ok(0) => None,
             Ok(_) => {
+                if let Err(failure) = depth(self.local, source).await {
+                    return Some(failed(failure, source));
+                }
                 let mut refusal = Answer::failed(ReasonCode::Q_NOT_EMPTY, target.as_str());
                 let advice = "FMQ8316I: To add to its messages, or to finish an interrupted MOVE, use TYPE(ADD).";
                 refusal.lines.push(advice.to_owned());

@@ -22,7 +22,7 @@ use crate::error::call_error_with;
 use crate::queue_managers::LocalQueueManager;
 
 pub(crate) use closing::CheckIdle;
-pub(super) use script::Subset;
+pub(super) use script::{Subset, is_unchanged};
 
 /// The position and the answer of each command that is refused.
 pub(crate) type Refusals = Vec<(usize, Answer)>;

@@ -2,12 +2,14 @@
 //!
 //! A stage is either one command that acts on messages or channels, or all definitions up to the next such command.
 
+mod rehearsal;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_engine::Failure;
-use ferrymq_mqsc::{Answer, Statement, is_interruption, parse};
+use ferrymq_mqsc::{Answer, Restrictions, Statement, is_interruption, parse, without_secrets};
 use ferrymq_objects::{DeleteKind, KeptKind, KeptName, ObjectClass, ObjectKind, RETAINED_QUEUE};
 use ferrymq_types::{QueueName, ReasonCode, mqrccf};
 use futures::FutureExt as _;
@@ -15,7 +17,7 @@ use serde::{Deserialize, Serialize};
 
 use super::plan::{Refusals, Subset};
 use super::topics::SUBSCRIPTION;
-use super::{CommandServer, EVERYTHING, Executor, MISSING, run};
+use super::{CommandServer, EVERYTHING, Executor, MISSING, run, shorten};
 use crate::engine_thread::handle::{stopping, unexpected};
 use crate::queue_managers::LocalQueueManager;
 use crate::replication::MemberCall;
@@ -23,6 +25,9 @@ use crate::subscriptions;
 
 /// The author of the commands, for the log and the account.
 const WHO: &str = "autoconfig";
+
+/// How much of a command the cause of a cancellation repeats, in bytes.
+const QUOTED_LENGTH_MAX: usize = 120;
 
 const ALREADY_EXISTS: [ReasonCode; 3] = [
     mqrccf::OBJECT_ALREADY_EXISTS,
@@ -42,6 +47,9 @@ pub(crate) struct Rules {
     /// The commands may have run before, so finding their result is no failure.
     #[prost(bool, tag = "3")]
     pub(crate) is_repeat: bool,
+    /// Nothing runs. All stages are tried on a copy of the definitions.
+    #[prost(bool, tag = "4")]
+    pub(crate) is_rehearsal: bool,
 }
 
 impl Rules {
@@ -87,6 +95,12 @@ pub(crate) struct StageResult {
     /// By position.
     #[prost(btree_map = "uint32, message", tag = "2")]
     pub(crate) refusals: BTreeMap<u32, Refusal>,
+    /// Why neither this stage nor a later one may run.
+    #[prost(string, optional, tag = "3")]
+    pub(crate) cancellation: Option<String>,
+    /// A rehearsal has found that the queue manager must not serve between two stages.
+    #[prost(bool, tag = "4")]
+    pub(crate) must_finish: bool,
 }
 
 /// [`run_stage`] for a node whose replica is no longer the active one.
@@ -137,13 +151,30 @@ pub(crate) async fn run_stage(
         asker: None,
         seen: u64::MAX,
     };
-    let (length, mut refusals) = executor.run_stage(commands, rules).boxed().await?;
+    if rules.is_rehearsal {
+        return rehearsal::run(&executor, commands).boxed().await;
+    }
+    let objects = local.handle.objects();
+    let restrictions = Restrictions::new(&objects, commands);
+    let cancellation = |position: usize, it: &Answer| {
+        let command = commands.get(position).filter(|_| !rules.is_strict)?;
+        missed_restriction(&restrictions, command, it)
+    };
+    let is_fatal = |position: usize, it: &Answer| {
+        is_interruption(it.reason)
+            || (rules.is_fatal(it.reason) && rules.is_failure(commands.get(position), it.reason))
+            || cancellation(position, it).is_some()
+    };
+    let (length, mut refusals) = executor.run_stage(commands, &is_fatal).boxed().await?;
     if let Some((_, it)) = refusals.iter().find(|(_, it)| is_interruption(it.reason)) {
         return Err(it.reason.into());
     }
     if !refusals.is_empty() && !local.handle.await_earlier_jobs().await {
         return Err(stopping());
     }
+    let cancellation = refusals
+        .iter()
+        .find_map(|(position, it)| cancellation(*position, it));
     refusals.retain(|(position, it)| rules.is_failure(commands.get(*position), it.reason));
     let number = |it| u32::try_from(it).unwrap_or(u32::MAX);
     let refusals = refusals
@@ -152,6 +183,23 @@ pub(crate) async fn run_stage(
     Ok(StageResult {
         length: number(length),
         refusals: refusals.collect(),
+        cancellation,
+        must_finish: false,
+    })
+}
+
+/// The cause of a cancellation, if the other commands could expose messages without this one.
+fn missed_restriction(
+    restrictions: &Restrictions<'_>,
+    command: &str,
+    answer: &Answer,
+) -> Option<String> {
+    restrictions.is_missed(command, answer.reason).then(|| {
+        let (command, answer) = (
+            shorten(&without_secrets(command).0, QUOTED_LENGTH_MAX),
+            answer.lines.join(" "),
+        );
+        format!("{command} controls access, and has failed: {answer} Correct that")
     })
 }
 
@@ -181,12 +229,15 @@ impl Executor<'_> {
     async fn run_stage(
         &self,
         commands: &[String],
-        rules: Rules,
+        is_fatal: &(impl Fn(usize, &Answer) -> bool + Sync),
     ) -> Result<(usize, Refusals), Failure> {
-        if let Some(Ok(Statement::MoveQueue { to, add: false, .. })) =
-            commands.first().map(|it| parse(it))
+        if let Some(Ok(Statement::MoveQueue {
+            from,
+            to,
+            add: false,
+        })) = commands.first().map(|it| parse(it))
         {
-            let refusal = self.refusal_unless_empty(&to).await;
+            let refusal = self.refusal_unless_empty(&from, &to).await;
             return Ok(refusal.map_or((0, Vec::new()), |it| (1, vec![(0, it)])));
         }
         let (mut planned, mut others) = (Subset::default(), Vec::new());
@@ -203,12 +254,7 @@ impl Executor<'_> {
                 break;
             }
         }
-        let is_fatal = |position: usize, it: &Answer| {
-            is_interruption(it.reason)
-                || (rules.is_fatal(it.reason)
-                    && rules.is_failure(commands.get(position), it.reason))
-        };
-        let applied = Box::pin(self.apply_accepted(&planned, &is_fatal)).await;
+        let applied = Box::pin(self.apply_accepted(&planned, is_fatal)).await;
         let mut refusals = applied.map_err(|error| error.reason)?;
         let mut has_ended = refusals
             .iter()

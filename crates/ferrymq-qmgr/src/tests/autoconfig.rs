@@ -1,13 +1,15 @@
 //! Startup scripts: their definitions are one entry of the log, with the result of running them one by one.
 
+use std::collections::BTreeMap;
+
 use ferrymq_mqsc::export;
 use proptest::prelude::Rng as _;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 
-use super::rig::{MEMBERS, Rig, put};
+use super::rig::{MEMBERS, Rig, get, put};
 use crate::application::Call;
-use crate::autoconfig::runner::{self, Scripts};
-use crate::commands::stages::Rules;
+use crate::autoconfig::runner::{Runner, Scripts};
+use crate::commands::stages::{Refusal, Rules};
 use crate::commands::{self, EVERYTHING};
 use crate::queue_managers::LocalQueueManager;
 
@@ -17,19 +19,31 @@ fn member(rig: &Rig, index: usize) -> LocalQueueManager {
 
 /// The positions of the refused commands.
 async fn run_on(rig: &Rig, index: usize, script: &[&str], is_strict: bool) -> Vec<usize> {
+    refusals(rig, index, script, is_strict)
+        .await
+        .into_keys()
+        .collect()
+}
+
+async fn refusals(
+    rig: &Rig,
+    index: usize,
+    script: &[&str],
+    is_strict: bool,
+) -> BTreeMap<usize, Refusal> {
     let (local, commands) = (member(rig, index), script.iter().map(ToString::to_string));
     let rules = Rules {
         is_strict,
         ..Rules::default()
     };
-    let run = runner::run(
+    let run = Runner::new(
         rig.server(),
         local.handle.name(),
         Scripts::EachStart,
         commands.collect(),
         rules,
     );
-    Box::pin(run).await.unwrap().into_keys().collect()
+    Box::pin(run.unwrap().run(None)).await.unwrap()
 }
 
 async fn run(rig: &Rig, script: &[&str]) -> Vec<usize> {
@@ -40,6 +54,12 @@ async fn fill(rig: &Rig, index: usize, queue: &str) -> u32 {
     let local = member(rig, index);
     let mut session = rig.session_on(local.handle.name().as_str(), "ALICE").await;
     session.call(Call::Put(put(queue, "x"))).await
+}
+
+async fn depth(rig: &Rig, index: usize, queue: &str) -> Option<u64> {
+    commands::depth(&member(rig, index), &queue.parse().unwrap())
+        .await
+        .ok()
 }
 
 fn exported(rig: &Rig) -> Vec<String> {
@@ -160,8 +180,166 @@ async fn regression_a_queue_that_a_script_shares_keeps_the_messages_of_another_m
         let script = script.replace('#', queue);
         let script = Vec::from_iter(script.split(';'));
         assert_eq!(run(&rig, &script).await, [script.len() - 1], "{script:?}");
-        let depth = commands::depth(&member(&rig, 1), &queue.parse().unwrap()).await;
-        assert_eq!(depth.unwrap(), 1);
+        assert_eq!(depth(&rig, 1, queue).await, Some(1));
+    }
+    assert_eq!(
+        run_on(&rig, 1, &["DEFINE QLOCAL(EMPTY) UNIFORM(NO)"], true).await,
+        [0; 0]
+    );
+    assert_eq!(
+        run(
+            &rig,
+            &["DEFINE QLOCAL(EMPTY) REPLACE", "DELETE QLOCAL(EMPTY)"]
+        )
+        .await,
+        [0; 0]
+    );
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn regression_a_script_does_not_delete_a_queue_that_another_member_fills_meanwhile() {
+    let rig = Rig::uniform("").await;
+    let commands = [
+        "DEFINE QLOCAL(A) REPLACE",
+        "DELETE QLOCAL(A)",
+        "DELETE QLOCAL(PRIVATE)",
+        GRANTS[6],
+    ];
+    // The plan closes its queues, and then waits for this lock.
+    let lock = rig.server().security().rule_changes().await;
+    let interfere = async {
+        let mut session = rig.session_on("QM2", "ALICE").await;
+        while session.call(Call::Get(get("PRIVATE"))).await != 2052 {
+            tokio::task::yield_now().await;
+        }
+        assert_eq!(
+            run_on(&rig, 1, &["DEFINE QLOCAL(A) UNIFORM(NO)"], true).await,
+            [0; 0]
+        );
+        assert_eq!(fill(&rig, 1, "A").await, 0);
+        drop(lock);
+    };
+    let (refused, ()) = tokio::join!(Box::pin(run(&rig, &commands)), Box::pin(interfere));
+    assert_eq!((refused, depth(&rig, 1, "A").await), (vec![1], Some(1)));
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn regression_no_purge_follows_a_move_with_a_misspelt_source() {
+    let rig = Rig::start().await;
+    assert_eq!(fill(&rig, 0, "PRIVATE").await, 0);
+    let script = [
+        "MOVE QLOCAL(PRIVAT) TOQLOCAL(Q)",
+        "CLEAR QLOCAL(PRIVATE)",
+        "DELETE QLOCAL(PRIVATE) PURGE",
+    ];
+    // The second time, the target is not empty.
+    for _ in 0..2 {
+        assert_eq!(run(&rig, &script).await, [0, 2]);
+        assert_eq!(depth(&rig, 0, "PRIVATE").await, Some(1));
+        assert_eq!(fill(&rig, 0, "Q").await, 0);
+    }
+    let finished = [
+        "MOVE QLOCAL(OLD) TOQLOCAL(Q)",
+        "DELETE QLOCAL(OLD) PURGE",
+        script[1],
+    ];
+    assert_eq!(run(&rig, &finished).await, [0, 1]);
+    assert_eq!(depth(&rig, 0, "PRIVATE").await, Some(0));
+    rig.stop().await;
+}
+
+/// The second record is refused only when its stage is checked, because both match `CN=ab`.
+const CONFLICT: [&str; 2] = [
+    "SET CHLAUTH(BOB) TYPE(SSLPEERMAP) SSLPEER('CN=a*') USERSRC(CHANNEL)",
+    "SET CHLAUTH(BOB) TYPE(SSLPEERMAP) SSLPEER('CN=*b') USERSRC(NOACCESS)",
+];
+
+#[tokio::test]
+async fn regression_no_grant_applies_without_its_restriction_in_any_order() {
+    let rig = Rig::uniform(CONFLICT[0]).await;
+    let before = exported(&rig);
+    for restriction in [
+        CONFLICT[1],
+        "ALTER CHANNEL(BOD) CHLTYPE(SVRCONN) MCAUSER('few')",
+    ] {
+        let mut script = [GRANTS[1], "CLEAR QLOCAL(Q)", restriction];
+        for step in 0..6 {
+            script.swap(step % 2, step % 2 + 1);
+            assert!(run(&rig, &script).await.len() >= 2, "{script:?}");
+            assert_eq!(exported(&rig), before, "{script:?}");
+        }
+    }
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn regression_only_a_queue_manager_that_does_not_serve_may_split_a_grant_from_its_restriction()
+ {
+    let (single, uniform) = (Rig::start().await, Rig::uniform("").await);
+    let split = [GRANTS[1], "CLEAR QLOCAL(Q)", GRANTS[5]];
+    assert_eq!(run(&single, &split).await, [0; 0]);
+    let before = exported(&uniform);
+    assert_eq!(run(&uniform, &split).await, [0, 1, 2]);
+    assert_eq!(exported(&uniform), before);
+    assert_eq!(run(&uniform, &[split[2], split[1], split[0]]).await, [0; 0]);
+    let moved = [
+        "MOVE QLOCAL(PRIVATE) TOQLOCAL(Q)",
+        "SET AUTHREC OBJTYPE(QUEUE) PROFILE(Q) PRINCIPAL('bob') AUTHRMV(GET)",
+    ];
+    assert_eq!(run(&uniform, &moved).await, [0, 1]);
+    // Now it changes nothing.
+    assert_eq!(run(&uniform, &split).await, [0; 0]);
+    single.stop().await;
+    uniform.stop().await;
+}
+
+#[tokio::test]
+async fn regression_a_cancelled_script_leaves_channels_as_it_found_them() {
+    let rig = Rig::start().await;
+    assert_eq!(
+        run(
+            &rig,
+            &["STOP CHANNEL(EVE)", "DEFINE CHANNEL(ENDED) CHLTYPE(RCVR)"]
+        )
+        .await,
+        [0; 0]
+    );
+    let script = [
+        "STOP CHANNEL(BOB)",
+        "STOP CHANNEL(EVE) IGNSTATE(YES)",
+        CONFLICT[0],
+        CONFLICT[1],
+        "STOP CHANNEL(ALICE)",
+        "STOP CHANNEL(ENDED)",
+        "START CHANNEL(ALICE)",
+        "START CHANNEL(BOB)",
+        "START CHANNEL(EVE)",
+    ];
+    assert_eq!(run(&rig, &script).await, [2, 3, 4, 5, 8]);
+    let is_stopped = |name: &str| member(&rig, 0).channels.is_stopped(&name.parse().unwrap());
+    assert_eq!(
+        ["ALICE", "BOB", "EVE", "ENDED"].map(is_stopped),
+        [false, false, true, false]
+    );
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn regression_a_queue_that_stays_keeps_the_record_that_closes_it() {
+    let rig = Rig::start().await;
+    assert_eq!(run(&rig, &[GRANTS[1], GRANTS[5]]).await, [0; 0]);
+    assert_eq!(fill(&rig, 0, "PRIVATE").await, 0);
+    let before = exported(&rig);
+    let mut script = [
+        "DELETE QLOCAL(PRIVATE)",
+        "DELETE AUTHREC OBJTYPE(QUEUE) PROFILE(PRIVATE) PRINCIPAL('eve')",
+    ];
+    for _ in 0..2 {
+        assert_eq!(run(&rig, &script).await, [0, 1]);
+        assert_eq!(exported(&rig), before);
+        script.reverse();
     }
     rig.stop().await;
 }
@@ -188,6 +366,9 @@ async fn a_script_may_display_what_it_then_deletes() {
 const COMMANDS: &str = "\
 DEFINE QLOCAL(A#)
 DEFINE QLOCAL(A#) REPLACE MAXDEPTH(7)
+DEFINE QLOCAL(A#) UNIFORM(NO)
+DEFINE QLOCAL(A#) REPLACE USAGE(XMITQ)
+ALTER QLOCAL(A#) UNIFORM(YES)
 DEFINE QALIAS(A#) TARGET(B#)
 DELETE QALIAS(A#)
 ALTER QLOCAL(A#) USAGE(XMITQ)
@@ -218,20 +399,58 @@ async fn compare_with_single_commands(rigs: [Rig; 2]) {
     for round in 0..9 {
         let all = COMMANDS.replace('#', &round.to_string());
         let all = Vec::from_iter(all.lines());
+        let (queue, other) = (
+            format!("A{round}"),
+            planned.server().queue_managers().all_local().len() - 1,
+        );
+        // In a uniform cluster, another member may have the queue first, as its own.
+        for rig in rigs.iter().filter(|_| round % 3 > 0) {
+            assert_eq!(
+                run_on(
+                    rig,
+                    other,
+                    &[&format!("DEFINE QLOCAL({queue}) UNIFORM(NO)")],
+                    true
+                )
+                .await,
+                [0; 0]
+            );
+            if round % 3 == 2 {
+                assert_eq!(fill(rig, other, &queue).await, 0);
+            }
+        }
         for _ in 0..4 {
             let pick = |_| all[random.next_u32() as usize % all.len()];
             let script = Vec::from_iter((0..10).map(pick));
             let (local, mut refused) = (member(single, 0), Vec::new());
-            for (position, command) in script.iter().enumerate() {
+            let found = refusals(planned, 0, &script, false).await;
+            let cancelled = found
+                .iter()
+                .find(|(_, it)| it.lines[0].starts_with("FMQ9111E"));
+            let end = cancelled.map_or(script.len(), |(position, _)| *position);
+            // Only the removal of a record can make these scripts unsafe.
+            assert!(
+                cancelled.is_none()
+                    || script
+                        .iter()
+                        .any(|it| it.starts_with("DELETE AUTHREC") || it.ends_with("PURGE")),
+                "{script:#?}"
+            );
+            for (position, command) in script[..end].iter().enumerate() {
                 let answer =
                     commands::run(single.server(), &local, command, "rig", None, EVERYTHING);
                 if !Box::pin(answer).await.is_done() {
                     refused.push(position);
                 }
             }
-            assert_eq!(run(planned, &script).await, refused, "{script:#?}");
+            refused.extend(end..script.len());
+            assert_eq!(Vec::from_iter(found.into_keys()), refused, "{script:#?}");
+            assert_eq!(
+                depth(planned, other, &queue).await,
+                depth(single, other, &queue).await,
+                "{script:#?}"
+            );
             if round % 2 == 0 {
-                let queue = format!("A{round}");
                 assert_eq!(
                     fill(planned, 0, &queue).await,
                     fill(single, 0, &queue).await,
