@@ -40,6 +40,43 @@ DEFINE QLOCAL(B) +
     assert!(out.contains("\nLine 5 of the input.\n"), "{out}");
 }
 
+#[test]
+fn regression_an_import_opens_no_channel_without_its_security() {
+    let home = Home::new();
+    let dev = Dev::start(&home);
+    let before = dev.check(&["config", "export"], 0).0;
+    // Only the node knows that the second fails.
+    for (attribute, is_imported) in [
+        ("UNHEARDOF(1)", false),
+        ("REPLICAS(a,b,c)", false),
+        ("", true),
+    ] {
+        let script = format!(
+            "DEFINE CHANNEL(SHOP) CHLTYPE(SVRCONN)\nDEFINE QLOCAL(A) MAXDEPHT(1)\nALTER QMGR CONNAUTH(SYSTEM.DEFAULT.AUTHINFO.IDPWOS) {attribute}"
+        );
+        let (out, error) = dev.check(
+            &[
+                "config",
+                "import",
+                "--from",
+                "ibm",
+                &home.file("a.mqsc", &script),
+            ],
+            10,
+        );
+        assert_eq!(
+            error.contains("nothing was imported"),
+            !is_imported,
+            "{out}{error}"
+        );
+        assert_eq!(
+            dev.check(&["config", "export"], 0).0 != before,
+            is_imported,
+            "{out}"
+        );
+    }
+}
+
 /// The configuration as it is, and as an article prints it.
 #[test]
 fn a_configuration_of_activemq_becomes_policies() {

@@ -67,7 +67,10 @@ END
 #[test]
 fn regression_an_ibm_dump_passes_as_a_strict_script() {
     let dump = repository("tests/fixtures/ibm/default-objects.mqsc");
-    let script = format!("{NODE}cp '{}' start.mqsc; serve; cat log", dump.display());
+    let script = format!(
+        "{NODE}cp '{}' start.mqsc; serve; stop; serve; cat log",
+        dump.display()
+    );
     assert_has(&shell::run(&Home::new(), &script), "FMQ9049I");
 }
 

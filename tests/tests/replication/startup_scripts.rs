@@ -41,3 +41,24 @@ async fn regression_a_standby_finishes_the_move_that_its_crash_interrupted() {
     assert_eq!(group.numbers("Q").await, Vec::from_iter(0..301));
     assert_eq!(group.numbers("WORK").await, [0]);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn regression_a_replica_does_not_open_a_channel_a_stage_before_its_restriction() {
+    let mut group = Group::start_for_elections().await;
+    group.put_all("Q", 0..1).await;
+    let script = group.nodes.path("start.mqsc");
+    let commands = "DEFINE CHANNEL(SHOP) CHLTYPE(SVRCONN)\nCLEAR QLOCAL(Q)\nSET CHLAUTH(SHOP) TYPE(BLOCKUSER) USERLIST('eve')";
+    std::fs::write(&script, commands).unwrap();
+    group.terminate(3);
+    group
+        .nodes
+        .configure(3, "autoconfig", &format!("mqsc = ['{}']", script.display()));
+    group.declare_fault(1, &["FMQ9111E", "FMQ9048W"]);
+    group.restart(3);
+    group.switch_to(3).await;
+    assert_has(
+        &group.nodes.wait_logged(3, "FMQ9048W").await,
+        "channel SHOP lacks its final restrictions on QM1 during CLEAR QLOCAL(Q)",
+    );
+    assert_eq!(group.numbers("Q").await, [0]);
+}

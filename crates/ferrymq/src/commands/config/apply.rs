@@ -268,7 +268,11 @@ impl Plan {
     }
 }
 
-fn client_for_plan(invocation: &Invocation, connected: &Connected, commands: usize) -> Client {
+pub(super) fn client_for_plan(
+    invocation: &Invocation,
+    connected: &Connected,
+    commands: usize,
+) -> Client {
     let extra = TIME_PER_COMMAND.saturating_mul(commands.try_into().unwrap_or(u32::MAX));
     invocation.client_for_longer(connected, extra)
 }

@@ -1,19 +1,22 @@
 //! `ferrymq config import`: what other products were told, run here, with a word for each line.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
 
 use ferrymq_conversion::text_file::Syntax;
 use ferrymq_mqsc::{
-    Product, Rehearsal, Statement, Translated, Verdict, newly_exposed, read_script, translate,
+    Answer, Product, Rehearsal, Restrictions, ScriptCommand, Statement, Translated, Verdict,
+    newly_exposed, purged_queue, read_script, translate,
 };
+use ferrymq_types::{ReasonCode, mqrccf};
 use serde::Serialize;
 
+use super::apply::client_for_plan;
 use super::runner::Runner;
 use super::{LineDocument, read_text, rehearsal};
 use crate::cli::Origin;
 use crate::failure::Failure;
-use crate::invocation::{Invocation, Retry};
+use crate::invocation::{Connected, Invocation, Retry};
 
 #[derive(Debug, Serialize)]
 struct ImportDocument {
@@ -64,6 +67,17 @@ pub(super) async fn run(
         definitions = found;
         target = Some((connected, version));
     }
+    let mut missed = BTreeMap::new();
+    if let (Origin::Ibm, Some((connected, _))) = (from, &target) {
+        missed = Box::pin(missed_restrictions(
+            invocation,
+            connected,
+            &definitions,
+            &read_script(&text),
+        ))
+        .await?;
+        target.take_if(|_| !missed.is_empty());
+    }
     let original = definitions.clone();
     let is_text = invocation.output.is_text();
     let (mut lines, mut statements) = (Vec::new(), VecDeque::new());
@@ -72,6 +86,12 @@ pub(super) async fn run(
         let line = match step {
             Translated::Command { command, remarks } => {
                 let mut judgement = definitions.judge(&command);
+                if let Some(answer) = missed.get(&lines.len()) {
+                    if !answer.is_empty() {
+                        (judgement.verdict, judgement.remarks) = (Verdict::Wrong, answer.clone());
+                    }
+                    judgement.remarks.push("it controls access".to_owned());
+                }
                 if let (Ok(statement), Verdict::Accepted | Verdict::Ignored) =
                     (&command.statement, judgement.verdict)
                     && !matches!(statement, Statement::NotSupported { .. })
@@ -117,11 +137,65 @@ pub(super) async fn run(
     for exposure in newly_exposed(original.queue_manager(), definitions.queue_manager()) {
         invocation.output.remark(&format!("warning: {exposure}"));
     }
+    if !missed.is_empty() {
+        invocation.output.remark("nothing was imported, because a command that controls access would fail; correct or remove it");
+    }
     finish(
         invocation,
         lines.into_iter().map(|(line, _)| line).collect(),
-        dry_run,
+        runner.is_none(),
     )
+}
+
+/// The positions of the commands that would fail, and without which the others could expose messages. Each has the node's answer, if it was asked.
+async fn missed_restrictions(
+    invocation: &Invocation,
+    connected: &Connected,
+    before: &Rehearsal,
+    script: &[ScriptCommand],
+) -> Result<BTreeMap<usize, Vec<String>>, Failure> {
+    let (mut failures, mut positions, mut plan) = (Vec::new(), Vec::new(), Vec::new());
+    for (position, command) in script.iter().enumerate() {
+        match &command.statement {
+            Ok(Statement::NotSupported { what }) if Answer::not_supported(what).is_done() => {}
+            Ok(Statement::NotSupported { .. }) | Err(_) => {
+                failures.push((position, mqrccf::COMMAND_FAILED, Vec::new()))
+            }
+            Ok(statement) if statement.action().is_some() && purged_queue(statement).is_none() => {
+                positions.push(position);
+                plan.push(statement.to_string());
+            }
+            Ok(_) => {}
+        }
+    }
+    let client = client_for_plan(invocation, connected, plan.len());
+    let report = match client
+        .admin()
+        .check_plan(&connected.queue_manager(), plan, None)
+        .await
+    {
+        // The size is checked last, and does not limit an import.
+        Err(error) if error.reason() == ReasonCode::LIMIT_EXCEEDED => None,
+        result => result?,
+    };
+    for (index, answer) in report.into_iter().flat_map(|it| it.refusals) {
+        failures.extend(
+            positions
+                .get(index)
+                .map(|it| (*it, ReasonCode::new(answer.reason), answer.lines)),
+        );
+    }
+    let texts = Vec::from_iter(script.iter().map(|it| it.text.clone()));
+    let restrictions = Restrictions::new(before.queue_manager(), &texts);
+    failures.retain(|(position, reason, _)| {
+        texts
+            .get(*position)
+            .is_some_and(|it| restrictions.is_missed(it, *reason))
+    });
+    Ok(failures
+        .into_iter()
+        .map(|(position, _, answer)| (position, answer))
+        .collect())
 }
 
 fn finish(
