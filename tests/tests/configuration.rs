@@ -65,7 +65,7 @@ fn regression_an_import_opens_no_channel_without_its_security() {
             10,
         );
         assert_eq!(
-            error.contains("nothing was imported"),
+            error.contains("nothing is imported"),
             !is_imported,
             "{out}{error}"
         );
@@ -75,6 +75,30 @@ fn regression_an_import_opens_no_channel_without_its_security() {
             "{out}"
         );
     }
+}
+
+#[test]
+fn an_import_may_delete_a_queue_and_its_records_after_a_move() {
+    let home = Home::new();
+    let dev = Dev::start(&home);
+    let record = "AUTHREC PROFILE(OLD) OBJTYPE(QUEUE) GROUP('g')";
+    dev.check(
+        &[
+            "mqsc",
+            "-e",
+            &format!("DEFINE QLOCAL(OLD);SET {record} AUTHADD(NONE)"),
+        ],
+        0,
+    );
+    dev.check(&["put", "OLD", "kept"], 0);
+    for (first, status) in [("", 10), ("MOVE QLOCAL(OLD) TOQLOCAL(NEW)", 0)] {
+        let script = home.file(
+            "a.mqsc",
+            &format!("DEFINE QLOCAL(NEW)\n{first}\nDELETE {record}\nDELETE QLOCAL(OLD)"),
+        );
+        dev.check(&["config", "import", "--from", "ibm", &script], status);
+    }
+    assert_has(&dev.check(&["get", "NEW"], 0).0, "kept");
 }
 
 /// The configuration as it is, and as an article prints it.

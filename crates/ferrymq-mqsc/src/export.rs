@@ -84,7 +84,11 @@ impl Definition {
 const PARTNER: [&str; 5] = ["ADDRESS", "CLNTUSER", "QMNAME", "SSLCERTI", "SSLPEER"];
 
 impl Subject {
-    fn channel_rule(profile: &str, rule_type: ChannelRuleType, attributes: &Attributes) -> Self {
+    pub(crate) fn channel_rule(
+        profile: &str,
+        rule_type: ChannelRuleType,
+        attributes: &Attributes,
+    ) -> Self {
         let partner = attributes.iter().filter(|(k, _)| PARTNER.contains(k));
         // A blank one recognises nobody in particular, as if it were not given.
         let partner = partner.filter(|(_, v)| v.as_str() != Some(""));

@@ -1,14 +1,17 @@
 //! Finds access that the definitions give in the middle of a script, but neither before nor after it.
 
-use std::cell::LazyCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_authority::{EVERYBODY, ObjectName, User, records_decide, rights};
+use ferrymq_authority::{EVERYBODY, ObjectName, User, check_user, records_decide, rights};
 use ferrymq_objects::{
-    Authority, AuthorityObject, AuthorityProfile, ChannelRuleType, ConnectionAuthentication,
-    DefinitionKey, Enabled, Entity, KeptKind, ObjectClass, Queue, QueueManager, UserSource,
+    AttributeValue, Authority, AuthorityObject, AuthorityProfile, ChannelRule, CheckClient,
+    ConnectionAuthentication, DefinitionKey, Enabled, Entity, KeptKind, ObjectClass, Queue,
+    QueueManager, UserSource,
 };
 use ferrymq_types::{ChannelName, Glob, QueueName};
+
+use crate::export::{Definition, Subject, definitions};
+use crate::partial_plans::TUNING;
 
 /// The attributes of a channel that can only keep partners out.
 pub(crate) const CHANNEL_LIMITS: &[&str] = &["SCYEXIT", "SSLCAUTH", "SSLCIPH", "SSLPEER"];
@@ -24,6 +27,8 @@ pub struct InterimAccess<'a> {
     channels: Differences,
     objects: Differences,
     filled: BTreeSet<QueueName>,
+    /// The profiles with wildcards, of all states so far.
+    generic: BTreeSet<AuthorityProfile>,
     /// Whether authority records decided in the previous state. The first record can change that for all objects.
     records_decided: Option<bool>,
 }
@@ -60,6 +65,7 @@ impl<'a> InterimAccess<'a> {
             channels: Differences::default(),
             objects: Differences::default(),
             filled: BTreeSet::new(),
+            generic: BTreeSet::new(),
             records_decided: None,
         }
     }
@@ -69,21 +75,32 @@ impl<'a> InterimAccess<'a> {
         self.filled.insert(target);
     }
 
-    /// Takes the next state, and its difference from the previous one if that is a single definition.
+    /// Takes the next state, and the definitions that have changed or got messages since the previous one.
     ///
     /// # Errors
     /// What it may expose.
-    pub fn check(
-        &mut self,
-        state: &QueueManager,
-        changed: Option<&DefinitionKey>,
-    ) -> Result<(), String> {
+    pub fn check(&mut self, state: &QueueManager, changed: &[DefinitionKey]) -> Result<(), String> {
         let decides = records_decide(state);
         let is_same_mode = self.records_decided.replace(decides) == Some(decides);
-        let (channels, objects) = self.concerned(state, changed.filter(|_| is_same_mode));
+        let changed = if is_same_mode {
+            changed
+        } else {
+            &[DefinitionKey::QueueManager]
+        };
+        let (mut channels, mut objects) = (BTreeSet::new(), BTreeSet::new());
+        for key in BTreeSet::from_iter(changed) {
+            let concerned = self.concerned(state, key);
+            channels.extend(concerned.0);
+            objects.extend(concerned.1);
+        }
+        let patterns = objects.iter().filter(|(_, name)| name.contains(['*', '?']));
+        self.generic
+            .extend(patterns.filter_map(|(kind, name)| AuthorityProfile::new(*kind, name)));
         for name in channels {
             let [before, now, after] =
                 [self.before, state, self.after].map(|it| Admission::of(it, &name));
+            // A sender that is to be deleted admits nobody, and has no restriction to come.
+            let now = now.filter(|it| it.takes_calls || after.is_some());
             let [than_before, than_after] = [before, after].map(|other| {
                 now.as_ref()
                     .is_some_and(|now| !other.is_some_and(|it| now.is_within(&it)))
@@ -98,18 +115,8 @@ impl<'a> InterimAccess<'a> {
                 admits && than_after,
             );
         }
-        let others = [self.before, self.after];
-        let has_same_records = LazyCell::new(|| {
-            others
-                .iter()
-                .all(|it| records_decide(it) == decides && it.authorities == state.authorities)
-        });
         for object in objects {
-            if *has_same_records && !others.iter().any(|it| is_retargeted(it, state, &object)) {
-                self.objects.set(&describe(&object), false, false);
-            } else {
-                self.check_rights(state, &object)?;
-            }
+            self.check_rights(state, &object)?;
         }
         // A caller needs both a channel and an authority.
         for (opened, unrestricted) in [
@@ -132,7 +139,7 @@ impl<'a> InterimAccess<'a> {
     fn concerned(
         &self,
         state: &QueueManager,
-        changed: Option<&DefinitionKey>,
+        changed: &DefinitionKey,
     ) -> (BTreeSet<ChannelName>, BTreeSet<ObjectName>) {
         let states = [self.before, state, self.after];
         let channels = states.into_iter().flat_map(|it| it.channels.keys());
@@ -158,7 +165,7 @@ impl<'a> InterimAccess<'a> {
             names
         };
         match changed {
-            Some(DefinitionKey::Object(class, name))
+            DefinitionKey::Object(class, name)
                 if *class != ObjectClass::Kept(KeptKind::AuthenticationInformation) =>
             {
                 let object =
@@ -168,17 +175,17 @@ impl<'a> InterimAccess<'a> {
                     object.unwrap_or_default(),
                 )
             }
-            Some(DefinitionKey::ChannelRules(profile)) => (
+            DefinitionKey::ChannelRules(profile) => (
                 channels
                     .filter(|it| Glob::Asterisk.matches(profile, it.as_str()))
                     .cloned()
                     .collect(),
                 [].into(),
             ),
-            Some(DefinitionKey::Authorities(profile)) if !profile.as_str().contains(['*', '?']) => {
+            DefinitionKey::Authorities(profile) if !profile.as_str().contains(['*', '?']) => {
                 ([].into(), only(example(profile)))
             }
-            Some(DefinitionKey::Authorities(profile)) => {
+            DefinitionKey::Authorities(profile) => {
                 let is_covered = |(_, name): &ObjectName| {
                     profile.covers(name) || profile.covers(&QueueName::mq_form(name))
                 };
@@ -190,27 +197,57 @@ impl<'a> InterimAccess<'a> {
                         .collect(),
                 )
             }
-            _ => (channels.cloned().collect(), objects.collect()),
+            DefinitionKey::QueueManager | DefinitionKey::Object(..) => {
+                (channels.cloned().collect(), objects.collect())
+            }
+        }
+    }
+
+    /// Without the profiles of other objects, because a lookup reads all that there are.
+    fn with_records_of(&self, all: &QueueManager, (kind, name): &ObjectName) -> QueueManager {
+        let queue = QueueName::new(name).ok();
+        let former = queue
+            .iter()
+            .flat_map(|it| all.former_names(it))
+            .map(|it| it.to_string());
+        let forms = former.chain([name.clone(), QueueName::mq_form(name).into_owned()]);
+        let is_adapted = queue
+            .as_ref()
+            .is_some_and(|it| it.has_two_forms() || it.stem().is_some());
+        let generic = self
+            .generic
+            .iter()
+            .filter(|it| it.object() == *kind && (is_adapted || it.covers(name)));
+        let profiles = forms
+            .filter_map(|it| AuthorityProfile::new(*kind, &it))
+            .chain(generic.cloned());
+        let records = profiles.filter_map(|it| {
+            all.authorities
+                .get(&it)
+                .cloned()
+                .map(|records| (it, records))
+        });
+        QueueManager {
+            authorities: records.collect(),
+            ..all.clone()
         }
     }
 
     fn check_rights(&mut self, state: &QueueManager, object: &ObjectName) -> Result<(), String> {
         let states = [self.before, state, self.after];
         let [existed, exists, remains] = states.map(|it| queue(it, object).is_some());
-        let is_new = !existed && (exists || remains);
+        let is_absent = !exists && (existed || remains);
+        let trimmed = states.map(|it| self.with_records_of(it, object));
         let is_filled =
             queue(state, object).is_some_and(|it| self.filled.contains(&it.base().name));
         let exact =
             AuthorityProfile::new(object.0, &object.1).and_then(|it| state.authorities.get(&it));
         let everybody = Entity::Group(EVERYBODY.to_owned());
-        let records = states.into_iter().flat_map(|it| &it.authorities);
-        let covering = records
-            .filter(|(profile, _)| profile.object() == object.0 && profile.covers(&object.1));
-        let entities =
-            BTreeSet::from_iter(covering.flat_map(|(_, it)| it.keys()).chain([&everybody]));
+        let records = trimmed.iter().flat_map(|it| it.authorities.values());
+        let entities = BTreeSet::from_iter(records.flat_map(|it| it.keys()).chain([&everybody]));
         let (mut than_before, mut than_after) = (false, false);
-        for entity in entities.into_iter().filter(|_| exists || !is_new) {
-            let [mut before, now, mut after] = states.map(|it| {
+        for entity in entities.into_iter().filter(|_| !is_absent) {
+            let [mut before, now, mut after] = trimmed.each_ref().map(|it| {
                 if is_retargeted(it, state, object) {
                     BTreeSet::new()
                 } else {
@@ -223,7 +260,7 @@ impl<'a> InterimAccess<'a> {
             }
             than_before |= !now.is_subset(&before);
             than_after |= !now.is_subset(&after);
-            if is_new || is_filled {
+            if (exists && !existed) || is_filled {
                 before.clear();
             }
             if let Some(right) = now.difference(&after).find(|it| !before.contains(it)) {
@@ -237,6 +274,34 @@ impl<'a> InterimAccess<'a> {
         self.objects.set(&describe(object), than_before, than_after);
         Ok(())
     }
+}
+
+/// Whether `after` may admit more callers than `before`, or has new places or routes for messages.
+#[must_use]
+pub fn opens_anything(before: &QueueManager, after: &QueueManager) -> bool {
+    let old = BTreeMap::from_iter(
+        definitions(before)
+            .into_iter()
+            .map(|it| (it.subject, it.attributes)),
+    );
+    let is_harmless = |keyword: &str, value: &AttributeValue| {
+        (matches!(keyword, "GET" | "PUT") && value.as_str() == Some("DISABLED"))
+            || keyword == "MAXDEPTH"
+            || TUNING.contains(&keyword)
+            || CHANNEL_LIMITS.contains(&keyword)
+    };
+    let is_new = |new: Definition| {
+        matches!(new.subject, Subject::Object { .. })
+            && old.get(&new.subject).is_none_or(|old| {
+                new.attributes
+                    .iter()
+                    .any(|(keyword, it)| old.get(keyword) != Some(it) && !is_harmless(keyword, it))
+            })
+    };
+    definitions(after).into_iter().any(is_new)
+        || InterimAccess::new(before, before)
+            .check(after, &[])
+            .is_err()
 }
 
 /// A name that a profile covers. It stands for dynamic queues and for objects of other queue managers.
@@ -290,6 +355,8 @@ struct Admission {
     limits: BTreeSet<String>,
     /// Any difference may admit more.
     others: BTreeSet<String>,
+    /// The records that admit a partner.
+    mappings: BTreeMap<String, (UserSource, String, CheckClient)>,
 }
 
 impl Admission {
@@ -324,23 +391,47 @@ impl Admission {
         let is_enabled = objects.attributes.channel_authentication == Enabled::Yes;
         for rule in objects.channel_rules.values().flatten() {
             if is_enabled && !rule.warn && Glob::Asterisk.matches(&rule.profile, name.as_str()) {
-                let only_blocks = rule.rule_type == ChannelRuleType::BlockAddress
-                    || (rule.rule_type.is_map() && rule.user_source == UserSource::NoAccess);
-                let attributes = rule.to_command();
-                let attributes =
-                    Vec::from_iter(attributes.iter().filter(|(keyword, _)| *keyword != "DESCR"));
-                let set = if only_blocks {
-                    &mut found.limits
-                } else {
-                    &mut found.others
-                };
-                set.insert(format!("{:?}", (&rule.profile, rule.rule_type, attributes)));
+                found.add_rule(objects, name, rule);
             }
         }
         Some(found)
     }
 
+    fn add_rule(&mut self, objects: &QueueManager, channel: &ChannelName, rule: &ChannelRule) {
+        self.limits
+            .extend(rule.addresses.iter().map(|it| format!("ADDRLIST({it})")));
+        // A more specific list overrides this one.
+        let is_blocked = |user: &&String| {
+            check_user(objects, channel.as_str(), user, false).is_err_and(|it| !it.warn)
+        };
+        self.limits.extend(
+            rule.users
+                .iter()
+                .filter(is_blocked)
+                .map(|it| format!("USERLIST({it})")),
+        );
+        if rule.rule_type.is_map() {
+            let partner = Subject::channel_rule(&rule.profile, rule.rule_type, &rule.to_command())
+                .to_string();
+            if rule.user_source == UserSource::NoAccess {
+                self.limits.insert(partner);
+            } else {
+                self.mappings.insert(
+                    partner,
+                    (rule.user_source, rule.mca_user.clone(), rule.check_client),
+                );
+            }
+        }
+    }
+
     fn is_within(&self, other: &Self) -> bool {
-        self.limits.is_superset(&other.limits) && self.others == other.others
+        // A partner whose mapping is only removed falls to a wider record, or to none.
+        let unblocked = other
+            .mappings
+            .iter()
+            .filter(|(partner, _)| !self.limits.contains(*partner));
+        self.limits.is_superset(&other.limits)
+            && self.others == other.others
+            && self.mappings.iter().eq(unblocked)
     }
 }

@@ -82,7 +82,7 @@ pub use findings::{Finding, FindingKind, findings};
 pub use foreign::{NotReadable, Product, Translated, translate};
 pub use holds::{Diagnosis, Hold, HoldCause};
 pub use inserts::fill_inserts;
-pub use interim_access::InterimAccess;
+pub use interim_access::{InterimAccess, opens_anything};
 pub use judgement::{Judgement, Verdict};
 pub use list_text::{list_items, list_text};
 pub use managed_queues::deleted_managed_queues;
@@ -99,7 +99,7 @@ pub use restrictions::Restrictions;
 pub use risks::risks;
 pub use runtime_display::listener_port;
 pub use script::{COMMAND_LENGTH_MAX, FedLine, LINE_LENGTH_MAX, Place, ScriptError, ScriptReader};
-pub use script_guard::{ScriptGuard, is_interruption, purged_queue};
+pub use script_guard::{ScriptGuard, emptied_queue, is_interruption, purged_queue};
 pub use secrets::without_secrets;
 pub use similar_names::similar_queue;
 pub use statement::{

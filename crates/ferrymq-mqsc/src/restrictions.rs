@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
 use ferrymq_objects::{
-    AuthorityChange, ChannelRule, KeptKind, KeptName, ObjectClass, QueueManager, RuleChange,
-    UserSource,
+    AuthorityChange, AuthorityProfile, ChannelRule, KeptKind, KeptName, ObjectKind, QueueManager,
+    RuleChange, UserSource,
 };
 use ferrymq_types::{ChannelName, Glob, QueueName, ReasonCode, mqrccf};
 
@@ -21,10 +21,9 @@ const KEYWORDS: &[&str] = &[
     "POLICY", "TARGET", "TARGQ", "USERLIST", "USERSRC",
 ];
 
-/// The commands of a script, and the definitions before it.
+/// The commands of a script.
 #[derive(Debug)]
 pub struct Restrictions<'a> {
-    objects: &'a QueueManager,
     commands: &'a [String],
     summary: OnceLock<Summary>,
 }
@@ -34,10 +33,14 @@ pub struct Restrictions<'a> {
 struct Summary {
     /// The number of `DEFINE` and `ALTER` commands that set its access.
     writes: BTreeMap<String, usize>,
+    /// The attributes that an `ALTER` sets.
+    altered: BTreeSet<(String, String)>,
     /// Deleted, or defined with restrictions of their own.
     settled: BTreeSet<String>,
     /// The profiles from which it removes records.
     opened: Vec<(Glob, String)>,
+    /// The profiles in which it sets authority records.
+    granted: BTreeSet<AuthorityProfile>,
 }
 
 impl Summary {
@@ -53,6 +56,13 @@ impl Summary {
             self.settled
                 .extend((defines && restricts).then(|| name.to_owned()));
         }
+        if verb.starts_with("ALT") && restricts {
+            self.altered.extend(
+                clauses
+                    .iter()
+                    .map(|it| (name.to_owned(), it.keyword.clone())),
+            );
+        }
         match parse(command) {
             Ok(Statement::Delete { name, .. }) => self.settled.extend([name]),
             Ok(Statement::ChangeAuthorities {
@@ -63,6 +73,7 @@ impl Summary {
                 self.opened
                     .push((Glob::Qualifiers, profile.as_str().to_owned()));
             }
+            Ok(Statement::ChangeAuthorities { profile, .. }) => self.granted.extend([profile]),
             Ok(Statement::SetChannelRule {
                 profile,
                 change: RuleChange::Remove | RuleChange::RemoveAll,
@@ -78,126 +89,120 @@ impl Summary {
 impl<'a> Restrictions<'a> {
     /// `commands` includes those that fail.
     #[must_use]
-    pub const fn new(objects: &'a QueueManager, commands: &'a [String]) -> Self {
+    pub const fn new(commands: &'a [String]) -> Self {
         Self {
-            objects,
             commands,
             summary: OnceLock::new(),
         }
     }
 
-    /// Whether a restriction is missing if `command` fails with `reason`. An empty command is one whose lines could not be joined.
+    /// Whether a restriction is missing if `command` fails on `objects` with `reason`. The usual answers to a script that has run before do not count.
     ///
-    /// The usual answers to a script that has run before do not count.
+    /// An empty command is one whose lines could not be joined.
     #[must_use]
-    pub fn is_missed(&self, command: &str, reason: ReasonCode) -> bool {
+    pub fn is_missed(&self, objects: &QueueManager, command: &str, reason: ReasonCode) -> bool {
+        // Also the comments of other languages.
+        let beginning = command.trim_start().to_ascii_uppercase();
+        if ["DIS", "REFRESH", "#", "--", "/"]
+            .iter()
+            .any(|it| beginning.starts_with(it))
+            && !is_joined(command)
+        {
+            return false;
+        }
+        let clauses = lex(command).unwrap_or_default();
+        let Some((verb, name)) = subject(&clauses).filter(|_| !is_joined(command)) else {
+            return command.is_empty() || controls_access(command);
+        };
         let is_unknown = [
             ReasonCode::UNKNOWN_OBJECT_NAME,
             mqrccf::CHANNEL_NOT_FOUND,
             mqrccf::CHLAUTH_NOT_FOUND,
         ]
         .contains(&reason);
-        match parse(command) {
-            // The object would stay, without the records that close it.
-            Ok(Statement::Delete { kind, name, .. }) => {
-                let of_kind = if kind.class() == ObjectClass::Channel {
-                    Glob::Asterisk
-                } else {
-                    Glob::Qualifiers
-                };
-                let covers = |(glob, profile): &(Glob, String)| {
-                    *glob == of_kind && glob.matches(profile, &name)
-                };
-                !is_unknown
-                    && reason != mqrccf::OBJECT_WRONG_TYPE
-                    && self.summary().opened.iter().any(covers)
-            }
-            _ if !controls_access(command) => command.is_empty(),
-            Ok(Statement::SetChannelRule {
-                profile,
-                rule_type,
-                attributes,
-                ..
-            }) if reason == mqrccf::CHLAUTH_ALREADY_EXISTS => {
+        let is_other_kind = reason == mqrccf::OBJECT_WRONG_TYPE;
+        if !controls_access(command) || is_for_clients(&clauses) {
+            return verb == "DELETE"
+                && !(is_unknown || is_other_kind)
+                && self.removes_records(&clauses, name);
+        }
+        let summary = self.summary();
+        let is_set_twice = summary.writes.get(name).is_some_and(|it| *it > 1);
+        let mut given = clauses.clone();
+        // After a DEFINE without REPLACE, an ALTER updates the object that exists.
+        if [
+            mqrccf::OBJECT_ALREADY_EXISTS,
+            mqrccf::CHANNEL_ALREADY_EXISTS,
+        ]
+        .contains(&reason)
+        {
+            given.retain(|it| {
+                !(is_keyword(&it.keyword)
+                    && summary
+                        .altered
+                        .contains(&(name.to_owned(), it.keyword.clone())))
+            });
+        }
+        let replaced = replaced_values(objects, &given);
+        let changes = is_set_twice || is_misspelt(command) || !replaced.is_empty();
+        match (verb, parse(command)) {
+            (
+                _,
+                Ok(Statement::SetChannelRule {
+                    profile,
+                    rule_type,
+                    attributes,
+                    ..
+                }),
+            ) if reason == mqrccf::CHLAUTH_ALREADY_EXISTS => {
                 let blocks = |it: &ChannelRule| it.user_source == UserSource::NoAccess && !it.warn;
-                let mut stored = self
-                    .objects
-                    .channel_rules
-                    .get(&profile)
-                    .into_iter()
-                    .flatten();
+                let mut stored = objects.channel_rules.get(&profile).into_iter().flatten();
                 ChannelRule::from_command(&profile, rule_type, &attributes).is_ok_and(|given| {
                     blocks(&given) && stored.any(|it| it.is_same(&given) && !blocks(it))
                 })
             }
-            statement => {
-                let clauses = lex(command).unwrap_or_default();
-                let Some((verb, name)) = subject(&clauses) else {
-                    return true;
-                };
-                let summary = self.summary();
-                let is_set_twice = summary.writes.get(name).is_some_and(|it| *it > 1);
-                let replaced = self.replaced_values(&clauses);
-                let changes = is_set_twice || is_misspelt(command) || !replaced.is_empty();
-                match verb {
-                    "DIS" | "DISPLAY" | "REFRESH" => false,
-                    _ if is_for_clients(&clauses) => false,
-                    // Without REPLACE, a script leaves another value to the operator.
-                    "DEF" | "DEFINE"
-                        if matches!(statement, Ok(Statement::Define { replace: false, .. })) =>
-                    {
-                        !is_set_twice && replaced.iter().flatten().any(|it| it.is_empty())
-                    }
-                    // An object that does not come to exist admits nobody.
-                    "DEF" | "DEFINE" => {
-                        changes
-                            && reason != mqrccf::OBJECT_WRONG_TYPE
-                            && (is_set_twice || self.exists(name))
-                    }
-                    // Scripts for IBM MQ close system objects that may not exist.
-                    "ALT" | "ALTER" => {
-                        changes
-                            && !(is_unknown
-                                && (name.starts_with("SYSTEM.") || summary.settled.contains(name)))
-                    }
-                    _ => !is_unknown,
-                }
+            // A grant on the alias would reach whatever has its name now.
+            (
+                _,
+                Ok(Statement::Define {
+                    kind: ObjectKind::AliasQueue,
+                    ..
+                }),
+            ) => {
+                !replaced.is_empty()
+                    && exists(objects, name)
+                    && summary.granted.iter().any(|it| it.covers(name))
             }
+            // Without REPLACE, a script leaves another value to the operator.
+            (_, Ok(Statement::Define { replace: false, .. })) => {
+                replaced.iter().flatten().any(String::is_empty)
+            }
+            // An object that does not come to exist admits nobody.
+            ("DEF" | "DEFINE", _) => {
+                changes && !is_other_kind && (is_set_twice || exists(objects, name))
+            }
+            // Scripts for IBM MQ close system objects that may not exist.
+            ("ALT" | "ALTER", _) => {
+                changes
+                    && !(is_unknown
+                        && (name.starts_with("SYSTEM.") || summary.settled.contains(name)))
+            }
+            _ => !is_unknown,
         }
     }
 
-    /// The current value, if known, of each access attribute to which the clauses give another.
-    fn replaced_values(&self, clauses: &[Clause]) -> Vec<Option<String>> {
-        let current = |keyword: &str| {
-            let noun = clauses.get(1)?;
-            let value = match noun.keyword.as_str() {
-                "QMGR" => self.objects.attributes.settings().get(keyword).cloned(),
-                "CHL" | "CHANNEL" => self
-                    .objects
-                    .channels
-                    .get(&ChannelName::new(value(noun)).ok()?)?
-                    .setting(keyword),
-                _ => self
-                    .objects
-                    .queues
-                    .get(&QueueName::new(value(noun)).ok()?)?
-                    .setting(keyword),
-            };
-            Some(value?.as_str()?.trim().to_owned())
+    /// Whether an object whose deletion fails would stay without the records that close it.
+    fn removes_records(&self, deletion: &[Clause], name: &str) -> bool {
+        let is_channel = deletion
+            .get(1)
+            .is_some_and(|it| it.keyword.starts_with("CH"));
+        let of_kind = if is_channel {
+            Glob::Asterisk
+        } else {
+            Glob::Qualifiers
         };
-        let given = clauses.iter().filter(|it| is_keyword(&it.keyword));
-        let pairs = given.map(|it| (current(&it.keyword), value(it).trim()));
-        pairs
-            .filter(|(old, new)| old.as_deref() != Some(new))
-            .map(|(old, _)| old)
-            .collect()
-    }
-
-    fn exists(&self, name: &str) -> bool {
-        ChannelName::new(name).is_ok_and(|it| self.objects.channels.contains_key(&it))
-            || QueueName::new(name).is_ok_and(|it| self.objects.queues.contains_key(&it))
-            || KeptName::new(KeptKind::AuthenticationInformation, name)
-                .is_ok_and(|it| self.objects.kept.contains_key(&it))
+        let mut opened = self.summary().opened.iter();
+        opened.any(|(glob, profile)| *glob == of_kind && glob.matches(profile, name))
     }
 
     fn summary(&self) -> &Summary {
@@ -209,6 +214,38 @@ impl<'a> Restrictions<'a> {
             summary
         })
     }
+}
+
+/// The current value, if known, of each access attribute to which the clauses give another.
+fn replaced_values(objects: &QueueManager, clauses: &[Clause]) -> Vec<Option<String>> {
+    let current = |keyword: &str| {
+        let noun = clauses.get(1)?;
+        let value = match noun.keyword.as_str() {
+            "QMGR" => objects.attributes.settings().get(keyword).cloned(),
+            "CHL" | "CHANNEL" => objects
+                .channels
+                .get(&ChannelName::new(value(noun)).ok()?)?
+                .setting(keyword),
+            _ => objects
+                .queues
+                .get(&QueueName::new(value(noun)).ok()?)?
+                .setting(keyword),
+        };
+        Some(value?.as_str()?.trim().to_owned())
+    };
+    let given = clauses.iter().filter(|it| is_keyword(&it.keyword));
+    let pairs = given.map(|it| (current(&it.keyword), value(it).trim()));
+    pairs
+        .filter(|(old, new)| old.as_deref() != Some(new))
+        .map(|(old, _)| old)
+        .collect()
+}
+
+fn exists(objects: &QueueManager, name: &str) -> bool {
+    ChannelName::new(name).is_ok_and(|it| objects.channels.contains_key(&it))
+        || QueueName::new(name).is_ok_and(|it| objects.queues.contains_key(&it))
+        || KeptName::new(KeptKind::AuthenticationInformation, name)
+            .is_ok_and(|it| objects.kept.contains_key(&it))
 }
 
 fn value(clause: &Clause) -> &str {
@@ -238,6 +275,17 @@ fn is_keyword(word: &str) -> bool {
         .chain(CHANNEL_IDENTITY)
         .chain(CHANNEL_LIMITS);
     all.any(|it| it.eq_ignore_ascii_case(word))
+}
+
+/// Whether a stray `+` has joined the next command to it.
+fn is_joined(command: &str) -> bool {
+    let is_verb = |it: &Clause| {
+        it.items.is_none() && ["SET", "ALTER", "DEFINE"].contains(&it.keyword.as_str())
+    };
+    command
+        .trim_start()
+        .starts_with(|it: char| it.is_ascii_alphabetic())
+        && lex(command).is_ok_and(|it| it.iter().skip(1).any(is_verb))
 }
 
 fn is_misspelt(command: &str) -> bool {
@@ -287,7 +335,12 @@ mod tests {
 -DELETE AUTHREC PROFILE(PAY) OBJTYPE(QUEUE) GROUP('g')
 -SET CHLAUTH(A) TYPE(ADDRESSMAP) ADDRESS('*') ACTION(REMOVE)
 -SET CHLAUTH(A) TYPE(ADDRESSMAP) ADDRESS('*') USERSRC(NOACCESS);SET CHLAUTH(A) TYPE(ADDRESSMAP) ADDRESS('*') USERSRC(NOACCESS)
--DISPLAY CHLAUTH(A) NOTHING";
++DEFINE QLOCAL(A) SET AUTHREC PROFILE(A) OBJTYPE(QUEUE) GROUP('g') AUTHADD(NONE)
++SET CHLAUTH(OLD) TYPE(ADDRESSMAP) ACTION(REMOVEALL);DELETE CHANNEL(OLD) NOW
++DEFINE QLOCAL(A);SET AUTHREC PROFILE(A) OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET);DEFINE QALIAS(A) TARGET(B) REPLACE
++DEFINE CHANNEL(NEW) CHLTYPE(SVRCONN);DEFINE CHANNEL(NEW) CHLTYPE(SVRCONN) SSLPEER('CN=a')
+-# Set the access policy
+-DISPLAY CHLAUTH(*";
 
     fn run(definitions: &mut Rehearsal, command: &str) -> Result<(), ReasonCode> {
         let statement = parse(command).map_err(|_| mqrccf::COMMAND_FAILED)?;
@@ -319,9 +372,9 @@ mod tests {
                 run(&mut definitions, command).unwrap();
             }
             let reason = run(&mut definitions, last).expect_err(case);
-            let restrictions = Restrictions::new(before.queue_manager(), &commands);
+            let restrictions = Restrictions::new(&commands);
             assert_eq!(
-                restrictions.is_missed(last, reason),
+                restrictions.is_missed(definitions.queue_manager(), last, reason),
                 mark == "+",
                 "{case}: {reason}"
             );

@@ -131,6 +131,15 @@ pub fn purged_queue(statement: &Statement) -> Option<QueueName> {
     }
 }
 
+/// The queue whose messages a command discards or moves.
+#[must_use]
+pub fn emptied_queue(statement: &Statement) -> Option<QueueName> {
+    if let Statement::MoveQueue { from, .. } = statement {
+        return Some(from.clone());
+    }
+    purged_queue(statement)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,5 +1,6 @@
 //! Scripts of MQSC that are run at each start of a queue manager, so that its definitions can be files that somebody else brings.
 
+mod channels;
 mod first_start;
 mod moves;
 mod progress_file;
@@ -25,6 +26,7 @@ use crate::commands::CommandServer;
 use crate::commands::stages::{Refusal, Rules};
 use crate::commands::{self, FailedCommand, ScriptReport};
 use crate::error::RunError;
+use crate::node::Node;
 use runner::{Runner, Scripts};
 
 /// Longest script, in bytes.
@@ -35,6 +37,25 @@ const FAILURES_KEPT_MAX: usize = 100;
 
 /// How long the scripts of a new queue manager wait until all nodes of the cluster have said that they understand this release.
 const UPGRADE_WAIT: Duration = Duration::from_secs(10);
+
+/// Marks the queue managers that this start is going to create. The mark outlasts a start that fails before their scripts run.
+pub(crate) async fn mark_new(node: &Node) -> Result<(), RunError> {
+    let host = node.host();
+    let section = &host.config().autoconfig;
+    if section.mqsc.is_empty() || section.strict || host.is_removed() {
+        return Ok(());
+    }
+    let mut names = host.configured();
+    names.retain(|it| host.id_of(it).is_none() && !node.is_created_elsewhere(it));
+    for name in names {
+        // A node with a new disk may find that it exists.
+        host.catch_up(&name).await?;
+        if host.id_of(&name).is_none() && host.is_configured(&name) {
+            runner::mark_as_new(host, &name)?;
+        }
+    }
+    Ok(())
+}
 
 /// Runs the scripts of the configuration on each single copy of `node.qmgrs`, and continues unfinished ones for its replicas.
 ///
@@ -102,8 +123,6 @@ async fn run_on(server: &Arc<CommandServer>, name: &QueueManagerName) -> Result<
     let local = server.queue_managers().local(name);
     let is_new = local.as_ref().is_some_and(commands::is_new);
     let is_single = local.is_some_and(|it| !it.handle.is_replicated());
-    Box::pin(first_start::run(server, name, is_new && is_single)).await?;
-
     let section = &server.host().config().autoconfig;
     let scripts = read_scripts(&section.mqsc, name, &section.inserts);
     let check = |report: &ScriptReport| {
@@ -122,6 +141,8 @@ async fn run_on(server: &Arc<CommandServer>, name: &QueueManagerName) -> Result<
     reports(&scripts, BTreeMap::new())
         .iter()
         .try_for_each(check)?;
+    Box::pin(first_start::run(server, name, is_new && is_single)).await?;
+
     let commands = runnable(&scripts, name);
     let rules = Rules {
         is_strict: section.strict,
@@ -169,7 +190,12 @@ fn in_directory(path: &Path) -> io::Result<Vec<PathBuf>> {
     let mut scripts = Vec::new();
     for entry in path.read_dir()? {
         let path = entry?.path();
-        if path.extension().is_some_and(|e| e == "mqsc") && path.is_file() {
+        // A broken link is an unreadable script, unless it is an editor's lock.
+        let is_broken = !path.exists()
+            && !path
+                .file_name()
+                .is_some_and(|it| it.as_encoded_bytes().starts_with(b"."));
+        if path.extension().is_some_and(|e| e == "mqsc") && (path.is_file() || is_broken) {
             scripts.push(path);
         }
     }
@@ -222,7 +248,7 @@ fn read_scripts(
     scripts
 }
 
-/// The cause of a cancellation, if a file or command that cannot be read may control access.
+/// Describes the first file or command that cannot be read and may control access.
 fn unread_restriction(
     server: &CommandServer,
     name: &QueueManagerName,
@@ -231,14 +257,17 @@ fn unread_restriction(
     let commands = scripts.iter().flat_map(|(_, it)| it).flatten();
     let texts = Vec::from_iter(commands.map(|it| it.text.clone()));
     let definitions = server.host().metadata().definitions();
-    let restrictions = Restrictions::new(definitions.queue_managers.get(name)?, &texts);
+    let (restrictions, objects) = (
+        Restrictions::new(&texts),
+        definitions.queue_managers.get(name)?,
+    );
     scripts.iter().find_map(|(path, script)| {
         let path = path.display();
         match script {
             Err(cause) => Some(format!("{path} may control access, and cannot be read: {cause}. Correct that")),
             Ok(commands) => commands.iter().find_map(|command| {
                 let wrong = command.statement.as_ref().err()?;
-                restrictions.is_missed(&command.text, mqrccf::COMMAND_FAILED).then(|| {
+                restrictions.is_missed(objects, &command.text, mqrccf::COMMAND_FAILED).then(|| {
                     format!("line {} of {path} may control access, and is invalid ({}). Correct or remove it", wrong.line, wrong.why)
                 })
             }),
@@ -312,9 +341,12 @@ mod tests {
         ] {
             std::fs::write(path.join(name), "").unwrap();
         }
+        for link in ["30.mqsc", ".#10.mqsc"] {
+            std::os::unix::fs::symlink("none", path.join(link)).unwrap();
+        }
         let name = QueueManagerName::new("QM1").unwrap();
         let found = scripts_of(path, &name).unwrap();
-        let expected = ["10.mqsc", "20.mqsc", "QM1/05.mqsc"].map(|name| path.join(name));
+        let expected = ["10.mqsc", "20.mqsc", "30.mqsc", "QM1/05.mqsc"].map(|name| path.join(name));
         assert_eq!(found, expected);
         let file = path.join("note.txt");
         assert_eq!(scripts_of(&file, &name).unwrap(), [file]);

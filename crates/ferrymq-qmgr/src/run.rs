@@ -508,6 +508,7 @@ async fn serve(
             crate::network::warn_if_moved(host.config(), &own);
         }
     }
+    Box::pin(autoconfig::mark_new(node)).await?;
     node.start_queue_managers().await?;
     if let Some(script) = first_objects {
         commands::run_once(server, script).await?;

@@ -97,7 +97,7 @@ fn regression_no_purge_follows_a_mistyped_move() {
 fn regression_no_grant_applies_while_its_restriction_cannot_be_read() {
     let script = r#"
         sed -i 's/"start.mqsc"], strict = true/"start.mqsc", "close.mqsc"]/' node.toml
-        echo 'DEFINE QLOCAL(PAY)' >start.mqsc; : >close.mqsc
+        echo 'DEFINE QLOCAL(PAY); ALTER QMGR AUTHREC(ENABLED)' >start.mqsc; : >close.mqsc
         serve; stop
         echo "SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) GROUP('apps') AUTHADD(GET)" >>start.mqsc
         records() { serve; grep -o 'FMQ9111E.*' log || true; [ $(ferrymq config export | grep -c apps) = $1 ]; stop; }
@@ -111,6 +111,25 @@ fn regression_no_grant_applies_while_its_restriction_cannot_be_read() {
     let errors = shell::run(&Home::new(), &format!("{NODE}{script}"));
     assert_has(&errors, "close.mqsc may control access, and cannot be read");
     assert_has(&errors, "close.mqsc may control access, and is invalid");
+}
+
+#[test]
+fn regression_a_new_node_does_not_serve_while_a_restriction_fails() {
+    let script = r#"
+        sed -i 's/strict = true/first_start = ["first.mqsc"]/' node.toml
+        echo 'DEFINE QLOCAL(PAY)' >first.mqsc
+        # The script is missing.
+        serve && exit 1
+        echo "ALTER QMGR AUTHREC(ENABLED); ALTER QMGR CONAUTH(' ')" >start.mqsc
+        for attempt in 1 2; do serve && exit 1; done
+        cat log
+        sed -i s/CONAUTH/CONNAUTH/ start.mqsc
+        serve
+    "#;
+    assert_has(
+        &shell::run(&Home::new(), &format!("{NODE}{script}")),
+        "did you mean CONNAUTH",
+    );
 }
 
 #[test]
@@ -136,7 +155,7 @@ END
     "#;
     assert_has(
         &shell::run(&Home::new(), &format!("{NODE}{script}")),
-        "QM1 cannot serve, because its scripts have run in part",
+        "QM1 must not serve until the restrictions of its scripts apply",
     );
 }
 

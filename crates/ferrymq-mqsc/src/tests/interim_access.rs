@@ -7,7 +7,7 @@ use ferrymq_objects::{Authority, AuthorityObject, DefinitionKey, QueueManager};
 use proptest::prelude::Rng as _;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 
-use crate::{InterimAccess, Rehearsal, parse};
+use crate::{InterimAccess, Rehearsal, opens_anything, parse};
 
 const BASE: &str = "DEFINE QLOCAL(PAY.EU);DEFINE QLOCAL('pay-slips');DEFINE QALIAS(IN) TARGET(PAY.EU);DEFINE CHANNEL(A) CHLTYPE(SVRCONN);ALTER QMGR AUTHREC(ENABLED)";
 
@@ -21,6 +21,7 @@ SET CHLAUTH(*) TYPE(ADDRESSMAP) ADDRESS('*') USERSRC(NOACCESS)
 SET CHLAUTH(*) TYPE(ADDRESSMAP) ACTION(REMOVEALL)
 SET CHLAUTH(A) TYPE(ADDRESSMAP) ADDRESS('10.*') MCAUSER('eve')
 SET CHLAUTH(A) TYPE(ADDRESSMAP) ADDRESS('10.0.0.2') USERSRC(NOACCESS)
+SET CHLAUTH(A) TYPE(ADDRESSMAP) ADDRESS('10.*') USERSRC(NOACCESS) ACTION(REPLACE)
 SET CHLAUTH(*) TYPE(BLOCKUSER) USERLIST('eve')
 SET CHLAUTH(A) TYPE(BLOCKUSER) USERLIST('bob')
 ALTER QMGR CHLAUTH(DISABLED)
@@ -111,10 +112,14 @@ fn an_accepted_state_gives_only_the_access_from_before_or_after() {
         let states = run(&mut definitions, &script);
         let after = definitions.queue_manager();
         let meant = &reachable(&before) | &reachable(after);
+        assert!(
+            opens_anything(&before, after) || meant == reachable(&before),
+            "{earlier}\n{script}"
+        );
         let mut access = InterimAccess::new(&before, after);
         for (state, key) in &states {
-            let is_accepted = access.check(state, key.as_ref()).is_ok();
-            let afresh = InterimAccess::new(&before, after).check(state, None);
+            let is_accepted = access.check(state, key.as_slice()).is_ok();
+            let afresh = InterimAccess::new(&before, after).check(state, &[]);
             assert_eq!(is_accepted, afresh.is_ok(), "{earlier}\n{script}");
             let is_safe = reachable(state).is_subset(&meant);
             assert!(is_safe || !is_accepted, "{earlier}\n{script}");
@@ -143,7 +148,22 @@ fn usual_orders_are_accepted() {
         assert_eq!(states.len(), script.split(';').count(), "{script}");
         let mut access = InterimAccess::new(&before, definitions.queue_manager());
         for (state, key) in states {
-            assert_eq!(access.check(&state, key.as_ref()), Ok(()), "{script}");
+            assert_eq!(access.check(&state, key.as_slice()), Ok(()), "{script}");
         }
     }
+}
+
+#[test]
+fn revocations_open_nothing() {
+    let mut definitions = Rehearsal::new();
+    let earlier = format!("{BASE};SET CHLAUTH(A) TYPE(USERMAP) CLNTUSER('eve') MCAUSER('shop')");
+    let (before, _) = run(&mut definitions, &earlier).pop().unwrap();
+    let script = "SET CHLAUTH(*) TYPE(BLOCKUSER) USERLIST('eve');ALTER QLOCAL(PAY.EU) GET(DISABLED);\
+        SET CHLAUTH(A) TYPE(USERMAP) CLNTUSER('eve') USERSRC(NOACCESS) ACTION(REPLACE);ALTER CHANNEL(A) CHLTYPE(SVRCONN) SSLPEER('CN=a');\
+        SET CHLAUTH(A) TYPE(USERMAP) CLNTUSER('eve') ACTION(REMOVE)";
+    let states = run(&mut definitions, script).into_iter();
+    assert_eq!(
+        Vec::from_iter(states.map(|(it, _)| opens_anything(&before, &it))),
+        [false, false, false, false, true]
+    );
 }

@@ -69,10 +69,13 @@ fn first_restriction<'a>(
     deferred: &'a [Step],
 ) -> Option<&'a Step> {
     let definitions = server.host().metadata().definitions();
-    let restrictions = Restrictions::new(definitions.queue_managers.get(name)?, &[]);
+    let (restrictions, objects) = (
+        Restrictions::new(&[]),
+        definitions.queue_managers.get(name)?,
+    );
     deferred
         .iter()
-        .find(|it| restrictions.is_missed(&it.command, ReasonCode::NODES_TOO_OLD))
+        .find(|it| restrictions.is_missed(objects, &it.command, ReasonCode::NODES_TOO_OLD))
 }
 
 /// Runs the scripts if the queue manager is new, or continues an unfinished run.

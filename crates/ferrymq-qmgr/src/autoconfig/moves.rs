@@ -180,7 +180,11 @@ pub(super) fn keep_messages(name: &QueueManagerName, command: &mut String, cause
 
 fn skip(name: &QueueManagerName, command: &mut String, cause: &str) {
     warn!(id = "FMQ9109W", qmgr = %name, "a startup script's {command} is skipped, because {cause}");
-    // The other commands keep their positions.
+    omit(command);
+}
+
+/// The other commands keep their positions.
+pub(super) fn omit(command: &mut String) {
     *command = Statement::PingQueueManager.to_string();
 }
 

@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use ferrymq_engine::Failure;
 use ferrymq_mqsc::{ScriptGuard, Statement, is_interruption, parse};
-use ferrymq_types::{ChannelName, QueueManagerName, ReasonCode, mqrccf};
+use ferrymq_types::{QueueManagerName, ReasonCode, mqrccf};
 use serde::{Deserialize, Serialize};
 use tracing::{error, warn};
 use xxhash_rust::xxh3::Xxh3;
 
-use super::moves::{Moves, is_drained, keep_messages, spare_all_queues};
+use super::channels;
+use super::moves::{Moves, is_drained, keep_messages, omit, spare_all_queues};
 use super::progress_file::ProgressFile;
 use crate::commands::CommandServer;
 use crate::commands::stages::{Refusal, Rules, RunStage, StageResult, run_stage};
@@ -65,9 +66,27 @@ struct Progress {
     stopped: BTreeSet<String>,
     /// The definitions may expose messages until the scripts have run to their end.
     must_finish: bool,
+    /// The queue manager has never served, so it has no earlier definitions to keep if the scripts are cancelled.
+    is_new: bool,
+}
+
+/// For a queue manager that is about to be created.
+pub(super) fn mark_as_new(host: &Host, name: &QueueManagerName) -> Result<(), RunError> {
+    Scripts::EachStart.file(host, name).save(&Progress {
+        is_new: true,
+        ..Progress::default()
+    })
 }
 
 impl Progress {
+    /// Their positions count from the next stage.
+    fn add_refusals(&mut self, refusals: BTreeMap<u32, Refusal>) {
+        for (offset, refusal) in refusals {
+            self.refusals
+                .insert(self.next.saturating_add(offset as usize), refusal);
+        }
+    }
+
     fn rewind(&mut self, digest: Option<u64>) {
         (self.digest, self.next) = (digest, 0);
         self.refusals.clear();
@@ -132,47 +151,21 @@ impl<'a> Runner<'a> {
 
     /// Returns the refused commands by position. After one that the rules make fatal, no later stage has run.
     ///
-    /// With a `cancellation`, no stage runs.
+    /// `unread` describes a restriction that is missing from the commands.
     pub(crate) async fn run(
         mut self,
-        cancellation: Option<String>,
+        unread: Option<String>,
     ) -> Result<BTreeMap<usize, Refusal>, RunError> {
+        let has_work = unread.is_some() || !self.commands.is_empty();
+        self.progress.must_finish |= std::mem::take(&mut self.progress.is_new) && has_work;
         let was_unsafe = self.progress.must_finish;
-        let (metadata, name) = (self.server.host().metadata(), self.name);
-        let last_change = || {
-            metadata
-                .definitions()
-                .queue_managers
-                .get(name)?
-                .changes
-                .values()
-                .map(|it| it.index)
-                .max()
-        };
-        let change_before = last_change();
-        // Their volume may not be mounted.
-        let cancellation = cancellation.or_else(|| {
-            (was_unsafe && self.commands.is_empty()).then(|| {
-                format!(
-                    "they are now empty. Restore them, or delete {} to serve as it is",
-                    self.file.path().display()
-                )
-            })
-        });
-        let mut ending = cancellation.map(Ending::Cancelled);
-        // A first start serves nobody until it has succeeded.
-        if ending.is_none()
-            && self.scripts == Scripts::EachStart
-            && !self.is_resumed
-            && self.commands.len() > 1
-        {
-            ending = Box::pin(self.rehearse()).await?;
-        }
+        let mut ending = Box::pin(self.rehearse(unread)).await?;
+        let change_before = self.last_change();
         if ending.is_none() {
             ending = Box::pin(self.run_stages()).await?;
         }
         self.progress.must_finish &= ending.is_some()
-            && (was_unsafe || self.progress.next > 0 || last_change() != change_before);
+            && (was_unsafe || self.progress.next > 0 || self.last_change() != change_before);
         let is_replicated = self.server.host().is_replicated(self.name);
         let serves = is_replicated || !(self.rules.is_strict || self.progress.must_finish);
         if let Some(ending) = &ending {
@@ -198,7 +191,7 @@ impl<'a> Runner<'a> {
         match ending {
             Some(Ending::Cancelled(cause)) if self.progress.must_finish => {
                 Err(RunError::Config(format!(
-                    "autoconfig.mqsc: {} cannot serve, because its scripts have run in part, and {cause}",
+                    "autoconfig.mqsc: {} must not serve until the restrictions of its scripts apply, but {cause}",
                     self.name
                 )))
             }
@@ -206,21 +199,62 @@ impl<'a> Runner<'a> {
         }
     }
 
-    async fn rehearse(&mut self) -> Result<Option<Ending>, RunError> {
-        let rules = Rules {
-            is_rehearsal: true,
-            ..self.rules
+    fn last_change(&self) -> Option<u64> {
+        let definitions = self.server.host().metadata().definitions();
+        definitions
+            .queue_managers
+            .get(self.name)?
+            .changes
+            .values()
+            .map(|it| it.index)
+            .max()
+    }
+
+    /// Decides whether the stages may run.
+    async fn rehearse(&mut self, unread: Option<String>) -> Result<Option<Ending>, RunError> {
+        let was_unsafe = self.progress.must_finish;
+        if self.commands.is_empty() {
+            // Their volume may not be mounted.
+            let empty = || {
+                format!(
+                    "they are now empty. Restore them, or delete {} to serve as it is",
+                    self.file.path().display()
+                )
+            };
+            return Ok(was_unsafe.then(|| Ending::Cancelled(unread.unwrap_or_else(empty))));
+        }
+        // A first start serves nobody until it has succeeded.
+        if self.scripts == Scripts::FirstStart || (self.is_resumed && unread.is_none()) {
+            return Ok(None);
+        }
+        let result = match self
+            .run_patiently(Rules {
+                is_rehearsal: true,
+                has_unread: unread.is_some(),
+                ..self.rules
+            })
+            .await?
+        {
+            Ok(result) => result,
+            Err(cause) => return Ok(Some(Ending::Interrupted(cause.reason))),
         };
-        Ok(match self.run_patiently(rules).await? {
-            Ok(result) => {
-                self.progress.must_finish |= result.must_finish;
-                result.cancellation.map(Ending::Cancelled)
-            }
-            Err(cause) => Some(Ending::Interrupted(cause.reason)),
-        })
+        self.progress.add_refusals(result.refusals);
+        self.progress.must_finish |= result.forecast.must_finish;
+        if self.rules.is_strict && result.missed.is_some() {
+            return Ok(Some(Ending::Refused));
+        }
+        // Scripts that open nothing must run, because they may revoke access.
+        let missed = unread
+            .or(result.missed)
+            .filter(|_| was_unsafe || result.forecast.opens);
+        Ok(missed.or(result.forecast.exposure).map(Ending::Cancelled))
     }
 
     async fn run_stages(&mut self) -> Result<Option<Ending>, RunError> {
+        // The rehearsal has found the others safe without these.
+        for position in self.progress.refusals.keys() {
+            self.commands.get_mut(*position).into_iter().for_each(omit);
+        }
         let (mut guard, mut noted) = (ScriptGuard::default(), 0);
         while let Some(first) = self.commands.get_mut(self.progress.next) {
             let start = self.progress.next;
@@ -245,19 +279,13 @@ impl<'a> Runner<'a> {
                 .refusals
                 .values()
                 .any(|it| self.rules.is_fatal(it.reason()));
-            let position = |offset: u32| start.saturating_add(offset as usize);
-            let refusals = stage.refusals.into_iter();
-            self.progress
-                .refusals
-                .extend(refusals.map(|(offset, it)| (position(offset), it)));
-            if is_fatal || stage.cancellation.is_some() {
+            self.progress.add_refusals(stage.refusals);
+            if is_fatal || stage.missed.is_some() {
                 return Ok(Some(
-                    stage
-                        .cancellation
-                        .map_or(Ending::Refused, Ending::Cancelled),
+                    stage.missed.map_or(Ending::Refused, Ending::Cancelled),
                 ));
             }
-            self.progress.next = position(stage.length);
+            self.progress.next = start.saturating_add(stage.length as usize);
         }
         Ok(None)
     }
@@ -307,6 +335,24 @@ impl<'a> Runner<'a> {
                 .unwrap_or_default();
             let cause = match run_where_active(self.server, name, rest, rules).await {
                 Err(cause) if host.is_configured(name) => cause,
+                // In a new cluster, the restriction is accepted once all nodes run at the same time.
+                Ok(stage)
+                    if stage.missed.is_some()
+                        && self.progress.must_finish
+                        && !host.metadata().awaits_confirmation()
+                        && stage
+                            .refusals
+                            .values()
+                            .any(|it| it.reason() == ReasonCode::NODES_TOO_OLD) =>
+                {
+                    Failure {
+                        reason: ReasonCode::NODES_TOO_OLD,
+                        object: Some(
+                            "a command that controls access needs every node; start the others"
+                                .to_owned(),
+                        ),
+                    }
+                }
                 result => return Ok(result),
             };
             // A single copy serves without a majority, so its start does not wait for one.
@@ -329,7 +375,7 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// If the queue manager `serves`, some channels still start.
+    /// If the queue manager `serves`, some channels still start or stop.
     async fn skip_the_rest(&mut self, ending: &Ending, serves: bool) {
         let skipped = match ending {
             Ending::Refused => None,
@@ -345,18 +391,25 @@ impl<'a> Runner<'a> {
                 ))
             }
         };
-        let starts = if serves {
-            self.safe_starts()
-        } else {
-            BTreeSet::new()
-        };
+        let local = self
+            .server
+            .queue_managers()
+            .local(self.name)
+            .filter(|_| !self.rules.is_strict);
+        let rest = self
+            .commands
+            .iter()
+            .enumerate()
+            .skip(self.progress.next)
+            .filter(|_| serves);
+        let kept = channels::still_to_run(rest, &self.progress.stopped, local.as_ref());
         for (position, command) in self
             .commands
             .iter_mut()
             .enumerate()
             .skip(self.progress.next)
         {
-            let refusal = if starts.contains(&position) {
+            let refusal = if kept.contains(&position) {
                 match run_where_active(
                     self.server,
                     self.name,
@@ -375,58 +428,6 @@ impl<'a> Runner<'a> {
                 self.progress.refusals.entry(position).or_insert(refusal);
             }
         }
-    }
-
-    /// The position of each remaining `START CHANNEL` that undoes a stop of the scripts, or whose channel is neither stopped nor to be changed.
-    fn safe_starts(&self) -> BTreeSet<usize> {
-        let local = self
-            .server
-            .queue_managers()
-            .local(self.name)
-            .filter(|_| !self.rules.is_strict);
-        let (mut starts, mut changed) = (BTreeMap::new(), BTreeSet::new());
-        let setting = |name: &str, keyword: &str| {
-            let objects = local.as_ref()?.handle.objects();
-            objects
-                .channels
-                .get(&ChannelName::new(name).ok()?)?
-                .setting(keyword)
-        };
-        for (position, command) in self.commands.iter().enumerate().skip(self.progress.next) {
-            match parse(command) {
-                Ok(Statement::StartChannel { name, .. }) => starts.extend([(name, position)]),
-                Ok(Statement::StopChannel { name, .. }) => starts.retain(|it, _| *it != name),
-                Ok(
-                    Statement::Define {
-                        kind,
-                        name,
-                        attributes,
-                        ..
-                    }
-                    | Statement::Alter {
-                        kind,
-                        name,
-                        attributes,
-                        ..
-                    },
-                ) if kind.is_channel()
-                    && attributes
-                        .iter()
-                        .any(|(keyword, it)| setting(&name, keyword).as_ref() != Some(it)) =>
-                {
-                    changed.insert(name);
-                }
-                Ok(_) | Err(_) => {}
-            }
-        }
-        starts.retain(|name, _| {
-            self.progress.stopped.contains(name.as_str())
-                || (!changed.contains(name.as_str())
-                    && local
-                        .as_ref()
-                        .is_some_and(|it| !it.channels.is_stopped(name)))
-        });
-        starts.into_values().collect()
     }
 }
 

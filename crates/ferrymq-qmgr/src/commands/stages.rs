@@ -50,6 +50,9 @@ pub(crate) struct Rules {
     /// Nothing runs. All stages are tried on a copy of the definitions.
     #[prost(bool, tag = "4")]
     pub(crate) is_rehearsal: bool,
+    /// The scripts have a restriction that cannot be read.
+    #[prost(bool, tag = "5")]
+    pub(crate) has_unread: bool,
 }
 
 impl Rules {
@@ -95,12 +98,11 @@ pub(crate) struct StageResult {
     /// By position.
     #[prost(btree_map = "uint32, message", tag = "2")]
     pub(crate) refusals: BTreeMap<u32, Refusal>,
-    /// Why neither this stage nor a later one may run.
+    /// Describes the first restriction that has failed. It keeps back the rest of its stage.
     #[prost(string, optional, tag = "3")]
-    pub(crate) cancellation: Option<String>,
-    /// A rehearsal has found that the queue manager must not serve between two stages.
-    #[prost(bool, tag = "4")]
-    pub(crate) must_finish: bool,
+    pub(crate) missed: Option<String>,
+    #[prost(message, required, tag = "4")]
+    pub(crate) forecast: rehearsal::Forecast,
 }
 
 /// [`run_stage`] for a node whose replica is no longer the active one.
@@ -152,18 +154,22 @@ pub(crate) async fn run_stage(
         seen: u64::MAX,
     };
     if rules.is_rehearsal {
-        return rehearsal::run(&executor, commands).boxed().await;
+        return rehearsal::run(&executor, commands, rules.has_unread)
+            .boxed()
+            .await;
     }
     let objects = local.handle.objects();
-    let restrictions = Restrictions::new(&objects, commands);
-    let cancellation = |position: usize, it: &Answer| {
+    let restrictions = Restrictions::new(commands);
+    let missed = |position: usize, it: &Answer| {
         let command = commands.get(position).filter(|_| !rules.is_strict)?;
-        missed_restriction(&restrictions, command, it)
+        restrictions
+            .is_missed(&objects, command, it.reason)
+            .then(|| describe_missed(command, it))
     };
     let is_fatal = |position: usize, it: &Answer| {
         is_interruption(it.reason)
             || (rules.is_fatal(it.reason) && rules.is_failure(commands.get(position), it.reason))
-            || cancellation(position, it).is_some()
+            || missed(position, it).is_some()
     };
     let (length, mut refusals) = executor.run_stage(commands, &is_fatal).boxed().await?;
     if let Some((_, it)) = refusals.iter().find(|(_, it)| is_interruption(it.reason)) {
@@ -172,9 +178,9 @@ pub(crate) async fn run_stage(
     if !refusals.is_empty() && !local.handle.await_earlier_jobs().await {
         return Err(stopping());
     }
-    let cancellation = refusals
+    let missed = refusals
         .iter()
-        .find_map(|(position, it)| cancellation(*position, it));
+        .find_map(|(position, it)| missed(*position, it));
     refusals.retain(|(position, it)| rules.is_failure(commands.get(*position), it.reason));
     let number = |it| u32::try_from(it).unwrap_or(u32::MAX);
     let refusals = refusals
@@ -183,24 +189,21 @@ pub(crate) async fn run_stage(
     Ok(StageResult {
         length: number(length),
         refusals: refusals.collect(),
-        cancellation,
-        must_finish: false,
+        missed,
+        ..StageResult::default()
     })
 }
 
-/// The cause of a cancellation, if the other commands could expose messages without this one.
-fn missed_restriction(
-    restrictions: &Restrictions<'_>,
-    command: &str,
-    answer: &Answer,
-) -> Option<String> {
-    restrictions.is_missed(command, answer.reason).then(|| {
-        let (command, answer) = (
-            shorten(&without_secrets(command).0, QUOTED_LENGTH_MAX),
-            answer.lines.join(" "),
-        );
-        format!("{command} controls access, and has failed: {answer} Correct that")
-    })
+fn quoted(command: &str) -> String {
+    shorten(&without_secrets(command).0, QUOTED_LENGTH_MAX)
+}
+
+fn describe_missed(command: &str, answer: &Answer) -> String {
+    format!(
+        "{} controls access, and fails: {} Correct or remove that command",
+        quoted(command),
+        answer.lines.join(" ")
+    )
 }
 
 /// Whether `command` missed its object because one of `later` deletes it, and ran first as part of the plan.

@@ -68,7 +68,7 @@ impl Node {
     }
 
     /// Whether `replication.nodes` leaves a queue manager to another node until it is replicated.
-    fn is_created_elsewhere(&self, name: &QueueManagerName) -> bool {
+    pub(crate) fn is_created_elsewhere(&self, name: &QueueManagerName) -> bool {
         let first = self.host().config().replication.nodes.first();
         let host = self
             .host()

@@ -250,7 +250,7 @@ async fn regression_no_purge_follows_a_move_with_a_misspelt_source() {
     rig.stop().await;
 }
 
-/// The second record is refused only when its stage is checked, because both match `CN=ab`.
+/// The second record is refused, because both match `CN=ab`.
 const CONFLICT: [&str; 2] = [
     "SET CHLAUTH(BOB) TYPE(SSLPEERMAP) SSLPEER('CN=a*') USERSRC(CHANNEL)",
     "SET CHLAUTH(BOB) TYPE(SSLPEERMAP) SSLPEER('CN=*b') USERSRC(NOACCESS)",
@@ -289,6 +289,12 @@ async fn regression_only_a_queue_manager_that_does_not_serve_may_split_a_grant_f
         "SET AUTHREC OBJTYPE(QUEUE) PROFILE(Q) PRINCIPAL('bob') AUTHRMV(GET)",
     ];
     assert_eq!(run(&uniform, &moved).await, [0, 1]);
+    let renewed = [
+        "DELETE QLOCAL(PRIVATE) PURGE",
+        "DEFINE QLOCAL(PRIVATE)",
+        GRANTS[5],
+    ];
+    assert_eq!(run(&uniform, &renewed).await, [0; 0]);
     // Now it changes nothing.
     assert_eq!(run(&uniform, &split).await, [0; 0]);
     single.stop().await;
@@ -296,33 +302,53 @@ async fn regression_only_a_queue_manager_that_does_not_serve_may_split_a_grant_f
 }
 
 #[tokio::test]
-async fn regression_a_cancelled_script_leaves_channels_as_it_found_them() {
+async fn regression_a_cancelled_script_leaves_no_channel_half_way() {
     let rig = Rig::start().await;
-    assert_eq!(
-        run(
-            &rig,
-            &["STOP CHANNEL(EVE)", "DEFINE CHANNEL(ENDED) CHLTYPE(RCVR)"]
-        )
-        .await,
-        [0; 0]
-    );
+    let sender =
+        |name| format!("DEFINE CHANNEL({name}) CHLTYPE(SDR) CONNAME('localhost(1)') XMITQ(X)");
+    let earlier = [
+        "STOP CHANNEL(EVE)",
+        "DEFINE CHANNEL(ENDED) CHLTYPE(RCVR)",
+        &sender("OLD"),
+        GRANTS[5],
+    ];
+    assert_eq!(run(&rig, &earlier).await, [0; 0]);
+    // The rehearsal does not foresee that the MOVE fails.
+    assert_eq!(fill(&rig, 0, "PRIVATE").await, 0);
     let script = [
         "STOP CHANNEL(BOB)",
         "STOP CHANNEL(EVE) IGNSTATE(YES)",
-        CONFLICT[0],
-        CONFLICT[1],
+        "MOVE QLOCAL(PRIVATE) TOQLOCAL(NONE)",
+        "DELETE QLOCAL(PRIVATE)",
+        "DELETE AUTHREC OBJTYPE(QUEUE) PROFILE(PRIVATE) PRINCIPAL('eve')",
+        &sender("NEW"),
+        "STOP CHANNEL(OLD)",
+        "START CHANNEL(NEW)",
+        "START CHANNEL(EVE)",
         "STOP CHANNEL(ALICE)",
         "STOP CHANNEL(ENDED)",
         "START CHANNEL(ALICE)",
         "START CHANNEL(BOB)",
-        "START CHANNEL(EVE)",
     ];
-    assert_eq!(run(&rig, &script).await, [2, 3, 4, 5, 8]);
+    assert_eq!(run(&rig, &script).await, Vec::from_iter(2..10));
     let is_stopped = |name: &str| member(&rig, 0).channels.is_stopped(&name.parse().unwrap());
     assert_eq!(
-        ["ALICE", "BOB", "EVE", "ENDED"].map(is_stopped),
-        [false, false, true, false]
+        ["ALICE", "BOB", "OLD", "EVE", "ENDED"].map(is_stopped),
+        [false, false, false, true, true]
     );
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn regression_a_revocation_applies_although_another_restriction_fails() {
+    let rig = Rig::start().await;
+    let script = [
+        "ALTER CHANNEL(BOD) CHLTYPE(SVRCONN) MCAUSER('few')",
+        "DEFINE QLOCAL(PRIVATE) REPLACE MAXDEPTH(9)",
+        "SET AUTHREC OBJTYPE(QUEUE) PROFILE(PRIVATE) PRINCIPAL('alice') AUTHADD(NONE)",
+    ];
+    assert_eq!(run(&rig, &script).await, [0]);
+    assert_eq!(fill(&rig, 0, "PRIVATE").await, 2035);
     rig.stop().await;
 }
 
@@ -341,6 +367,24 @@ async fn regression_a_queue_that_stays_keeps_the_record_that_closes_it() {
         assert_eq!(exported(&rig), before);
         script.reverse();
     }
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn an_alter_may_make_up_for_a_define_that_finds_its_object() {
+    let rig = Rig::start().await;
+    assert_eq!(
+        run(&rig, &[GRANTS[0], "DEFINE QALIAS(IN) TARGET(PRIVATE)"]).await,
+        [0; 0]
+    );
+    let script = [
+        "DEFINE CHANNEL(NEW) CHLTYPE(SVRCONN) MCAUSER('few')",
+        "ALTER CHANNEL(NEW) CHLTYPE(SVRCONN) MCAUSER('few')",
+        "DEFINE QALIAS(IN) TARGET(Q)",
+        "ALTER QALIAS(IN) TARGET(Q)",
+        GRANTS[1],
+    ];
+    assert_eq!(run(&rig, &script).await, [0, 2]);
     rig.stop().await;
 }
 
@@ -428,12 +472,9 @@ async fn compare_with_single_commands(rigs: [Rig; 2]) {
                 .iter()
                 .find(|(_, it)| it.lines[0].starts_with("FMQ9111E"));
             let end = cancelled.map_or(script.len(), |(position, _)| *position);
-            // Only the removal of a record can make these scripts unsafe.
+            // Only an authority record can make these scripts unsafe.
             assert!(
-                cancelled.is_none()
-                    || script
-                        .iter()
-                        .any(|it| it.starts_with("DELETE AUTHREC") || it.ends_with("PURGE")),
+                cancelled.is_none() || script.iter().any(|it| it.contains("AUTHREC")),
                 "{script:#?}"
             );
             for (position, command) in script[..end].iter().enumerate() {

@@ -1,51 +1,95 @@
 //! Tries all stages of startup scripts on a copy of the definitions, to find a failing restriction or an unsafe state before the first runs.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ferrymq_engine::Failure;
 use ferrymq_metadata::PlanWriter;
-use ferrymq_mqsc::{Answer, InterimAccess, Restrictions, Statement, parse, without_secrets};
-use ferrymq_objects::{Action, Command, Definitions};
-use ferrymq_types::{QueueManagerName, QueueName};
+use ferrymq_mqsc::{
+    Answer, InterimAccess, Restrictions, Statement, emptied_queue, opens_anything, parse,
+};
+use ferrymq_objects::{
+    Action, Command, DefinitionKey, Definitions, DeleteKind, ObjectClass, ObjectKind, QueueManager,
+};
+use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
 
-use super::{Order, QUOTED_LENGTH_MAX, StageResult, missed_restriction};
+use super::{Order, Refusal, StageResult, describe_missed, quoted};
 use crate::commands::plan::is_unchanged;
-use crate::commands::{Executor, shorten};
+use crate::commands::{Executor, depth};
 use crate::engine_thread::handle::unexpected;
 
+/// What the commands would do, without those that fail.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct Forecast {
+    /// Describes an unsafe state of a queue manager that serves meanwhile.
+    #[prost(string, optional, tag = "1")]
+    pub(crate) exposure: Option<String>,
+    /// The single copy that runs them would pass through an unsafe state.
+    #[prost(bool, tag = "2")]
+    pub(crate) must_finish: bool,
+    /// A restriction is missing, and they do something that may need it.
+    #[prost(bool, tag = "3")]
+    pub(crate) opens: bool,
+}
+
+/// The refusals of the result are those of restrictions.
+///
 /// # Errors
 /// The scripts are unsafe by definitions that may be out of date.
 pub(super) async fn run(
     executor: &Executor<'_>,
     commands: &[String],
+    has_unread: bool,
 ) -> Result<StageResult, Failure> {
     // A node that has just started may be behind.
     let current = Box::pin(executor.server.host().metadata().current()).await;
-    let mut result = StageResult::default();
-    match Box::pin(Script::of(executor, commands)).await? {
-        Err(cause) => result.cancellation = Some(cause),
-        Ok(script) => {
-            let (me, is_serving) = (
-                executor.name().clone(),
-                executor.local.handle.is_replicated(),
-            );
-            let judge = tokio::task::spawn_blocking(move || {
-                let own = script.exposure(&me);
-                let others = || script.other_members(&me).find_map(|it| script.exposure(it));
-                (
-                    own.clone().filter(|_| is_serving).or_else(others),
-                    own.is_some() && !is_serving,
-                )
-            });
-            (result.cancellation, result.must_finish) = judge.await.map_err(|_| unexpected())?;
+    let (mut script, mut result) = (Script::new(executor.definitions()), StageResult::default());
+    let restrictions = Restrictions::new(commands);
+    for (position, text) in (0..).zip(commands) {
+        let Ok(statement) = parse(text) else { continue };
+        let is_alone = matches!(Box::pin(executor.order(text)).await?, Order::Alone);
+        let objects = script
+            .after
+            .queue_managers
+            .get(executor.name())
+            .cloned()
+            .ok_or_else(unexpected)?;
+        if is_alone {
+            script.separate(text, &statement);
         }
+        if let Err(answer) = Box::pin(script.add(executor, &objects, &statement)).await
+            && restrictions.is_missed(&objects, text, answer.reason)
+        {
+            result
+                .missed
+                .get_or_insert_with(|| describe_missed(text, &answer));
+            result
+                .refusals
+                .insert(position, Refusal::new(answer.reason, answer.lines));
+        }
+        if is_alone && statement.action().is_some() {
+            script.separate(text, &statement);
+        }
+        // A node may have only one network thread.
+        tokio::task::yield_now().await;
     }
+    let (me, is_serving) = (
+        executor.name().clone(),
+        executor.local.handle.is_replicated(),
+    );
+    let is_incomplete = has_unread || result.missed.is_some();
+    let forecast =
+        tokio::task::spawn_blocking(move || script.forecast(&me, is_serving, is_incomplete));
+    result.forecast = forecast.await.map_err(|_| unexpected())?;
     match current {
-        Err(error) if result != StageResult::default() => Err(error.reason().into()),
+        Err(error) if result.forecast.must_finish || result.forecast.exposure.is_some() => {
+            Err(error.reason().into())
+        }
         Ok(_) | Err(_) => Ok(result),
     }
 }
 
+#[derive(Default)]
 struct Stage {
     accepted: Vec<Command>,
     /// The command that separates it from the next. `None` for the last.
@@ -56,64 +100,94 @@ struct Stage {
 
 struct Script {
     before: Arc<Definitions>,
+    /// With the commands so far.
     after: Definitions,
     stages: Vec<Stage>,
+    last: Stage,
+    emptied: BTreeSet<QueueName>,
+    /// It moves messages, or starts a channel that is stopped.
+    releases_messages: bool,
 }
 
 impl Script {
-    /// The inner error is the cause of a cancellation.
-    async fn of(
-        executor: &Executor<'_>,
-        commands: &[String],
-    ) -> Result<Result<Self, String>, Failure> {
-        let (before, objects) = (executor.definitions(), executor.objects());
-        let restrictions = Restrictions::new(&objects, commands);
-        let (mut after, mut stages, mut accepted) =
-            (Definitions::clone(&before), Vec::new(), Vec::new());
-        for text in commands {
-            let is_alone = matches!(Box::pin(executor.order(text)).await?, Order::Alone);
-            let mut separate = |accepted: &mut Vec<Command>, target: Option<QueueName>| {
-                if target.is_some() || (is_alone && !accepted.is_empty()) {
-                    let separator = Some(shorten(&without_secrets(text).0, QUOTED_LENGTH_MAX));
-                    stages.push(Stage {
-                        accepted: std::mem::take(accepted),
-                        separator,
-                        target,
-                    });
-                }
-            };
-            let statement = parse(text).ok();
-            match &statement {
-                Some(Statement::MoveQueue { to, .. }) => separate(&mut accepted, Some(to.clone())),
-                _ => separate(&mut accepted, None),
-            }
-            if let Some(action) = statement.and_then(|it| it.action()) {
-                match executor
-                    .command(action)
-                    .and_then(|it| apply(&mut after, &it).map(|()| it))
-                {
-                    Ok(command) => accepted.push(command),
-                    Err(answer) => {
-                        if let Some(cause) = missed_restriction(&restrictions, text, &answer) {
-                            return Ok(Err(cause));
-                        }
-                    }
-                }
-            }
-            separate(&mut accepted, None);
-            // A node may have only one network thread.
-            tokio::task::yield_now().await;
-        }
-        stages.push(Stage {
-            accepted,
-            separator: None,
-            target: None,
-        });
-        Ok(Ok(Self {
+    fn new(before: Arc<Definitions>) -> Self {
+        Self {
+            after: Definitions::clone(&before),
             before,
-            after,
-            stages,
-        }))
+            stages: Vec::new(),
+            last: Stage::default(),
+            emptied: BTreeSet::new(),
+            releases_messages: false,
+        }
+    }
+
+    fn separate(&mut self, text: &str, statement: &Statement) {
+        self.last.separator = Some(quoted(text));
+        if let Statement::MoveQueue { to, .. } = statement {
+            self.last.target = Some(to.clone());
+        }
+        self.stages.push(std::mem::take(&mut self.last));
+    }
+
+    async fn add(
+        &mut self,
+        executor: &Executor<'_>,
+        objects: &QueueManager,
+        statement: &Statement,
+    ) -> Result<(), Box<Answer>> {
+        let local = executor.local;
+        self.emptied.extend(emptied_queue(statement));
+        match statement {
+            Statement::NotSupported { what } if !Answer::not_supported(what).is_done() => {
+                return Err(Answer::not_supported(what).into());
+            }
+            Statement::MoveQueue { from, .. } => {
+                self.releases_messages |= depth(local, from)
+                    .await
+                    .is_ok_and(|it| it > 0 || local.handle.is_replicated())
+            }
+            Statement::StartChannel { name, .. } => {
+                self.releases_messages |= local.channels.is_stopped(name)
+            }
+            Statement::Delete {
+                kind: DeleteKind::Kind(ObjectKind::LocalQueue),
+                name,
+                ..
+            } => {
+                if let Ok(queue) = QueueName::new(name)
+                    && !self.emptied.contains(&queue)
+                    && matches!(depth(local, &queue).await, Ok(1..))
+                {
+                    return Err(Answer::failed(ReasonCode::Q_NOT_EMPTY, name).into());
+                }
+            }
+            _ => {}
+        }
+        if let Some(action) = statement.action() {
+            statement.check_against(objects)?;
+            let command = executor.command(action)?;
+            apply(&mut self.after, &command)?;
+            self.last.accepted.push(command);
+        }
+        Ok(())
+    }
+
+    fn forecast(&self, me: &QueueManagerName, is_serving: bool, is_incomplete: bool) -> Forecast {
+        let own = self.exposure(me);
+        let change = self
+            .before
+            .queue_managers
+            .get(me)
+            .zip(self.after.queue_managers.get(me));
+        Forecast {
+            must_finish: own.is_some() && !is_serving,
+            exposure: own
+                .filter(|_| is_serving)
+                .or_else(|| self.other_members(me).find_map(|it| self.exposure(it))),
+            opens: is_incomplete
+                && (self.releases_messages
+                    || change.is_none_or(|(before, after)| opens_anything(before, after))),
+        }
     }
 
     /// Those that get the shared definitions while they serve.
@@ -137,28 +211,27 @@ impl Script {
             InterimAccess::new(&before, &after),
             Definitions::clone(&self.before),
         );
-        for stage in &self.stages {
+        for stage in self.stages.iter().chain([&self.last]) {
             let obstacle = stage.obstacle(&state);
             for command in &stage.accepted {
                 drop(apply(&mut state, command));
                 if let Some(obstacle) = obstacle
                     && let Err(exposed) =
-                        access.check(&*own(&state)?, command.action.key().as_ref())
+                        access.check(&*own(&state)?, command.action.key().as_slice())
                 {
                     return Some(format!(
                         "{exposed} on {name} while the definitions take effect one by one. {obstacle}, or put restrictions before grants"
                     ));
                 }
             }
+            let mut changed =
+                Vec::from_iter(stage.accepted.iter().filter_map(|it| it.action.key()));
             if let Some(target) = &stage.target {
                 access.note_move(target.clone());
+                changed.push(DefinitionKey::object(ObjectClass::Queue, target.as_str()));
             }
-            let changed = match (stage.accepted.as_slice(), &stage.target) {
-                ([only], None) => only.action.key(),
-                _ => None,
-            };
             if let Some(separator) = &stage.separator
-                && let Err(exposed) = access.check(&*own(&state)?, changed.as_ref())
+                && let Err(exposed) = access.check(&*own(&state)?, &changed)
             {
                 return Some(format!(
                     "{exposed} on {name} during {separator}. Put the restriction before that command"
@@ -172,6 +245,7 @@ impl Script {
 impl Stage {
     /// If it will run command by command, what would make it one plan.
     fn obstacle(&self, before: &Definitions) -> Option<&'static str> {
+        let me = &self.accepted.first()?.queue_manager;
         let plan = || {
             let mut plan = PlanWriter::new()?;
             self.accepted.iter().try_for_each(|it| plan.push(it))?;
@@ -182,7 +256,7 @@ impl Stage {
         } else {
             plan().err().map(|_| "Shorten the scripts")?
         };
-        let (me, mut after) = (&self.accepted.first()?.queue_manager, before.clone());
+        let mut after = before.clone();
         for command in &self.accepted {
             drop(apply(&mut after, command));
         }

@@ -1,22 +1,21 @@
 //! `ferrymq config import`: what other products were told, run here, with a word for each line.
 
+mod restrictions;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
 
 use ferrymq_conversion::text_file::Syntax;
 use ferrymq_mqsc::{
-    Answer, Product, Rehearsal, Restrictions, ScriptCommand, Statement, Translated, Verdict,
-    newly_exposed, purged_queue, read_script, translate,
+    Product, Rehearsal, Statement, Translated, Verdict, newly_exposed, read_script, translate,
 };
-use ferrymq_types::{ReasonCode, mqrccf};
 use serde::Serialize;
 
-use super::apply::client_for_plan;
 use super::runner::Runner;
 use super::{LineDocument, read_text, rehearsal};
 use crate::cli::Origin;
 use crate::failure::Failure;
-use crate::invocation::{Connected, Invocation, Retry};
+use crate::invocation::{Invocation, Retry};
 
 #[derive(Debug, Serialize)]
 struct ImportDocument {
@@ -26,6 +25,8 @@ struct ImportDocument {
     unsupported: usize,
     wrong: usize,
     dry_run: bool,
+    /// A restriction fails, so no command runs.
+    cancelled: bool,
 }
 
 /// What is to be imported, as commands, and what no command is for.
@@ -68,8 +69,9 @@ pub(super) async fn run(
         target = Some((connected, version));
     }
     let mut missed = BTreeMap::new();
-    if let (Origin::Ibm, Some((connected, _))) = (from, &target) {
-        missed = Box::pin(missed_restrictions(
+    if matches!(from, Origin::Ibm) {
+        let connected = target.as_ref().map(|(connected, _)| connected);
+        missed = Box::pin(restrictions::missed(
             invocation,
             connected,
             &definitions,
@@ -90,7 +92,7 @@ pub(super) async fn run(
                     if !answer.is_empty() {
                         (judgement.verdict, judgement.remarks) = (Verdict::Wrong, answer.clone());
                     }
-                    judgement.remarks.push("it controls access".to_owned());
+                    judgement.remarks.insert(0, "it controls access".to_owned());
                 }
                 if let (Ok(statement), Verdict::Accepted | Verdict::Ignored) =
                     (&command.statement, judgement.verdict)
@@ -138,70 +140,23 @@ pub(super) async fn run(
         invocation.output.remark(&format!("warning: {exposure}"));
     }
     if !missed.is_empty() {
-        invocation.output.remark("nothing was imported, because a command that controls access would fail; correct or remove it");
+        invocation.output.remark(
+            "nothing is imported while a command that controls access fails; correct or remove it",
+        );
     }
     finish(
         invocation,
         lines.into_iter().map(|(line, _)| line).collect(),
-        runner.is_none(),
+        dry_run,
+        !missed.is_empty(),
     )
-}
-
-/// The positions of the commands that would fail, and without which the others could expose messages. Each has the node's answer, if it was asked.
-async fn missed_restrictions(
-    invocation: &Invocation,
-    connected: &Connected,
-    before: &Rehearsal,
-    script: &[ScriptCommand],
-) -> Result<BTreeMap<usize, Vec<String>>, Failure> {
-    let (mut failures, mut positions, mut plan) = (Vec::new(), Vec::new(), Vec::new());
-    for (position, command) in script.iter().enumerate() {
-        match &command.statement {
-            Ok(Statement::NotSupported { what }) if Answer::not_supported(what).is_done() => {}
-            Ok(Statement::NotSupported { .. }) | Err(_) => {
-                failures.push((position, mqrccf::COMMAND_FAILED, Vec::new()))
-            }
-            Ok(statement) if statement.action().is_some() && purged_queue(statement).is_none() => {
-                positions.push(position);
-                plan.push(statement.to_string());
-            }
-            Ok(_) => {}
-        }
-    }
-    let client = client_for_plan(invocation, connected, plan.len());
-    let report = match client
-        .admin()
-        .check_plan(&connected.queue_manager(), plan, None)
-        .await
-    {
-        // The size is checked last, and does not limit an import.
-        Err(error) if error.reason() == ReasonCode::LIMIT_EXCEEDED => None,
-        result => result?,
-    };
-    for (index, answer) in report.into_iter().flat_map(|it| it.refusals) {
-        failures.extend(
-            positions
-                .get(index)
-                .map(|it| (*it, ReasonCode::new(answer.reason), answer.lines)),
-        );
-    }
-    let texts = Vec::from_iter(script.iter().map(|it| it.text.clone()));
-    let restrictions = Restrictions::new(before.queue_manager(), &texts);
-    failures.retain(|(position, reason, _)| {
-        texts
-            .get(*position)
-            .is_some_and(|it| restrictions.is_missed(it, *reason))
-    });
-    Ok(failures
-        .into_iter()
-        .map(|(position, _, answer)| (position, answer))
-        .collect())
 }
 
 fn finish(
     invocation: &mut Invocation,
     lines: Vec<LineDocument>,
     dry_run: bool,
+    cancelled: bool,
 ) -> Result<(), Failure> {
     let count = |verdict: Verdict| lines.iter().filter(|l| l.verdict == verdict.word()).count();
     let [accepted, ignored, unsupported, wrong] = Verdict::ALL.map(count);
@@ -218,6 +173,7 @@ fn finish(
             unsupported,
             wrong,
             dry_run,
+            cancelled,
         })?;
     }
     if unsupported == 0 && wrong == 0 {

@@ -1,0 +1,97 @@
+//! Finds the commands of an import that would fail, and without which the others could expose messages.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ferrymq_mqsc::{Answer, Rehearsal, Restrictions, ScriptCommand, Statement, emptied_queue};
+use ferrymq_types::{QueueName, ReasonCode, mqrccf};
+
+use crate::commands::config::apply::client_for_plan;
+use crate::failure::Failure;
+use crate::invocation::{Connected, Invocation};
+
+/// Returns their positions, each with the node's answer if it gave one.
+pub(super) async fn missed(
+    invocation: &Invocation,
+    connected: Option<&Connected>,
+    before: &Rehearsal,
+    script: &[ScriptCommand],
+) -> Result<BTreeMap<usize, Vec<String>>, Failure> {
+    let mut refusals = match connected {
+        Some(connected) => refusals_of_node(invocation, connected, script).await?,
+        None => BTreeMap::new(),
+    };
+    let texts = Vec::from_iter(script.iter().map(|it| it.text.clone()));
+    let (restrictions, mut definitions, mut missed) =
+        (Restrictions::new(&texts), before.clone(), BTreeMap::new());
+    for (position, command) in script.iter().enumerate() {
+        let (reason, answer) = refusals
+            .remove(&position)
+            .unwrap_or_else(|| (rehearse(&mut definitions, command), Vec::new()));
+        if reason != ReasonCode::NONE
+            && restrictions.is_missed(definitions.queue_manager(), &command.text, reason)
+        {
+            missed.insert(position, answer);
+        }
+    }
+    Ok(missed)
+}
+
+fn rehearse(definitions: &mut Rehearsal, command: &ScriptCommand) -> ReasonCode {
+    match &command.statement {
+        Err(_) => mqrccf::COMMAND_FAILED,
+        Ok(Statement::NotSupported { what }) => Answer::not_supported(what).reason,
+        Ok(statement) => match statement.check_against(definitions.queue_manager()) {
+            Err(answer) => answer.reason,
+            Ok(()) => statement
+                .action()
+                .and_then(|it| definitions.apply(it).err())
+                .map_or(ReasonCode::NONE, |it| it.reason()),
+        },
+    }
+}
+
+/// The node checks the definitions as a plan. One of release 0.2.0 finds nothing.
+async fn refusals_of_node(
+    invocation: &Invocation,
+    connected: &Connected,
+    script: &[ScriptCommand],
+) -> Result<BTreeMap<usize, (ReasonCode, Vec<String>)>, Failure> {
+    let (mut steps, mut plan, mut emptied) = (Vec::new(), Vec::new(), BTreeSet::new());
+    for (position, command) in script.iter().enumerate() {
+        let Ok(mut statement) = command.statement.clone() else {
+            continue;
+        };
+        emptied.extend(emptied_queue(&statement));
+        let mut is_emptied = false;
+        if let Statement::Delete { name, purge, .. } = &mut statement {
+            (*purge, is_emptied) = (
+                false,
+                QueueName::new(name).is_ok_and(|it| emptied.contains(&it)),
+            );
+        }
+        if statement.action().is_some() {
+            steps.push((position, is_emptied));
+            plan.push(statement.to_string());
+        }
+    }
+    let client = client_for_plan(invocation, connected, plan.len());
+    let report = match client
+        .admin()
+        .check_plan(&connected.queue_manager(), plan, None)
+        .await
+    {
+        // The size is checked last, and does not limit an import.
+        Err(error) if error.reason() == ReasonCode::LIMIT_EXCEEDED => None,
+        result => result?,
+    };
+    let refusals = report
+        .into_iter()
+        .flat_map(|it| it.refusals)
+        .filter_map(|(index, answer)| {
+            let ((position, is_emptied), reason) =
+                (*steps.get(index)?, ReasonCode::new(answer.reason));
+            (!is_emptied || reason != ReasonCode::Q_NOT_EMPTY)
+                .then_some((position, (reason, answer.lines)))
+        });
+    Ok(refusals.collect())
+}
