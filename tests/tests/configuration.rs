@@ -94,7 +94,7 @@ fn an_import_may_delete_a_queue_and_its_records_after_a_move() {
     for (first, status) in [("", 10), ("MOVE QLOCAL(OLD) TOQLOCAL(NEW)", 0)] {
         let script = home.file(
             "a.mqsc",
-            &format!("DEFINE QLOCAL(NEW)\n{first}\nDELETE {record}\nDELETE QLOCAL(OLD)"),
+            format!("DEFINE QLOCAL(NEW)\n{first}\nDELETE {record}\nDELETE QLOCAL(OLD)"),
         );
         dev.check(&["config", "import", "--from", "ibm", &script], status);
     }

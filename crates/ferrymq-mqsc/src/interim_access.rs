@@ -284,14 +284,17 @@ pub fn opens_anything(before: &QueueManager, after: &QueueManager) -> bool {
             .into_iter()
             .map(|it| (it.subject, it.attributes)),
     );
+    // The comparison of access judges the security settings.
     let is_harmless = |keyword: &str, value: &AttributeValue| {
         (matches!(keyword, "GET" | "PUT") && value.as_str() == Some("DISABLED"))
-            || keyword == "MAXDEPTH"
+            || matches!(keyword, "MAXDEPTH" | "MAXHANDS" | "MAXUMSGS")
+            || keyword.ends_with("EV")
+            || matches!(keyword, "AUTHREC" | "CHLAUTH" | "CONNAUTH")
             || TUNING.contains(&keyword)
             || CHANNEL_LIMITS.contains(&keyword)
     };
     let is_new = |new: Definition| {
-        matches!(new.subject, Subject::Object { .. })
+        matches!(new.subject, Subject::Object { .. } | Subject::QueueManager)
             && old.get(&new.subject).is_none_or(|old| {
                 new.attributes
                     .iter()
@@ -355,8 +358,10 @@ struct Admission {
     limits: BTreeSet<String>,
     /// Any difference may admit more.
     others: BTreeSet<String>,
+    /// The records with `NOACCESS`.
+    blocked: BTreeSet<Subject>,
     /// The records that admit a partner.
-    mappings: BTreeMap<String, (UserSource, String, CheckClient)>,
+    mappings: BTreeMap<Subject, (UserSource, String, CheckClient)>,
 }
 
 impl Admission {
@@ -411,10 +416,9 @@ impl Admission {
                 .map(|it| format!("USERLIST({it})")),
         );
         if rule.rule_type.is_map() {
-            let partner = Subject::channel_rule(&rule.profile, rule.rule_type, &rule.to_command())
-                .to_string();
+            let partner = Subject::channel_rule(&rule.profile, rule.rule_type, &rule.to_command());
             if rule.user_source == UserSource::NoAccess {
-                self.limits.insert(partner);
+                self.blocked.insert(partner);
             } else {
                 self.mappings.insert(
                     partner,
@@ -429,8 +433,9 @@ impl Admission {
         let unblocked = other
             .mappings
             .iter()
-            .filter(|(partner, _)| !self.limits.contains(*partner));
+            .filter(|(partner, _)| !self.blocked.contains(*partner));
         self.limits.is_superset(&other.limits)
+            && self.blocked.is_superset(&other.blocked)
             && self.others == other.others
             && self.mappings.iter().eq(unblocked)
     }

@@ -45,7 +45,7 @@ struct Summary {
 
 impl Summary {
     fn add(&mut self, command: &str) {
-        let clauses = lex(command).unwrap_or_default();
+        let clauses = clauses(command);
         let Some((verb, name)) = subject(&clauses) else {
             return;
         };
@@ -110,7 +110,7 @@ impl<'a> Restrictions<'a> {
         {
             return false;
         }
-        let clauses = lex(command).unwrap_or_default();
+        let clauses = clauses(command);
         let Some((verb, name)) = subject(&clauses).filter(|_| !is_joined(command)) else {
             return command.is_empty() || controls_access(command);
         };
@@ -248,6 +248,15 @@ fn exists(objects: &QueueManager, name: &str) -> bool {
             .is_ok_and(|it| objects.kept.contains_key(&it))
 }
 
+/// With `TARGET` for its synonym. Empty if the brackets or quotes do not match.
+fn clauses(command: &str) -> Vec<Clause> {
+    let mut all = lex(command).unwrap_or_default();
+    for clause in all.iter_mut().filter(|it| it.keyword == "TARGQ") {
+        "TARGET".clone_into(&mut clause.keyword);
+    }
+    all
+}
+
 fn value(clause: &Clause) -> &str {
     clause
         .items
@@ -339,6 +348,7 @@ mod tests {
 +SET CHLAUTH(OLD) TYPE(ADDRESSMAP) ACTION(REMOVEALL);DELETE CHANNEL(OLD) NOW
 +DEFINE QLOCAL(A);SET AUTHREC PROFILE(A) OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET);DEFINE QALIAS(A) TARGET(B) REPLACE
 +DEFINE CHANNEL(NEW) CHLTYPE(SVRCONN);DEFINE CHANNEL(NEW) CHLTYPE(SVRCONN) SSLPEER('CN=a')
+-DEFINE QALIAS(A) TARGQ(B);SET AUTHREC PROFILE(A) OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET);DEFINE QALIAS(A) TARGQ(B)
 -# Set the access policy
 -DISPLAY CHLAUTH(*";
 

@@ -42,7 +42,7 @@ const UPGRADE_WAIT: Duration = Duration::from_secs(10);
 pub(crate) async fn mark_new(node: &Node) -> Result<(), RunError> {
     let host = node.host();
     let section = &host.config().autoconfig;
-    if section.mqsc.is_empty() || section.strict || host.is_removed() {
+    if (section.mqsc.is_empty() && section.first_start.is_empty()) || host.is_removed() {
         return Ok(());
     }
     let mut names = host.configured();
@@ -81,6 +81,17 @@ pub(crate) async fn run(server: &Arc<CommandServer>) -> Result<(), RunError> {
         run_on(server, local.handle.name()).await?;
     }
     for name in host.own_queue_managers() {
+        // It would be started later, without its scripts.
+        if host.is_configured(&name)
+            && !host.is_replicated(&name)
+            && !locals.iter().any(|it| *it.handle.name() == name)
+            && runner::must_run(host, &name)?
+        {
+            let text = format!("{name} must run its scripts before it serves, but could not start");
+            // The node's exit reports the cause instead.
+            error!(id = "FMQ9112E", qmgr = %name, "{text}");
+            return Err(RunError::Config(text));
+        }
         let is_unfinished = |it: &Scripts| it.were_interrupted(host, &name);
         if host.is_replicated(&name)
             && [Scripts::FirstStart, Scripts::EachStart]

@@ -116,10 +116,11 @@ fn regression_no_grant_applies_while_its_restriction_cannot_be_read() {
 #[test]
 fn regression_a_new_node_does_not_serve_while_a_restriction_fails() {
     let script = r#"
-        sed -i 's/strict = true/first_start = ["first.mqsc"]/' node.toml
+        sed -i 's/strict = true/&, first_start = ["first.mqsc"]/' node.toml
         echo 'DEFINE QLOCAL(PAY)' >first.mqsc
         # The script is missing.
         serve && exit 1
+        sed -i 's/strict = true, //' node.toml
         echo "ALTER QMGR AUTHREC(ENABLED); ALTER QMGR CONAUTH(' ')" >start.mqsc
         for attempt in 1 2; do serve && exit 1; done
         cat log
@@ -129,6 +130,26 @@ fn regression_a_new_node_does_not_serve_while_a_restriction_fails() {
     assert_has(
         &shell::run(&Home::new(), &format!("{NODE}{script}")),
         "did you mean CONNAUTH",
+    );
+}
+
+#[test]
+fn regression_a_new_queue_manager_does_not_start_late_without_its_scripts() {
+    let script = r#"
+        echo 'DEFINE QLOCAL(PAY) REPLACE' >start.mqsc
+        serve; stop
+        sed -i 's/"QM1"/&, "QM2"/; s/mqsc = /first_start = /' node.toml
+        obstacle=$(dirname $(find data -name QM1))/QM2
+        : >$obstacle
+        serve && exit 1
+        cat log
+        rm $obstacle
+        serve
+        ferrymq mqsc QM2 -q -e 'DISPLAY QLOCAL(PAY)'
+    "#;
+    assert_has(
+        &shell::run(&Home::new(), &format!("{NODE}{script}")),
+        "QM2 must run its scripts before it serves",
     );
 }
 

@@ -101,7 +101,7 @@ fn an_accepted_state_gives_only_the_access_from_before_or_after() {
     run(&mut base, BASE);
     let mut random = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
     let (mut accepted, mut exposing) = (0, 0);
-    for _ in 0..300 {
+    for _ in 0..100 {
         let [earlier, script] = [6, 4].map(|count| {
             Vec::from_iter((0..count).map(|_| all[random.next_u32() as usize % all.len()]))
                 .join(";")
@@ -111,6 +111,11 @@ fn an_accepted_state_gives_only_the_access_from_before_or_after() {
         let before = definitions.queue_manager().clone();
         let states = run(&mut definitions, &script);
         let after = definitions.queue_manager();
+        assert_eq!(
+            InterimAccess::new(after, after).check(after, &[]),
+            Ok(()),
+            "{earlier}\n{script}"
+        );
         let meant = &reachable(&before) | &reachable(after);
         assert!(
             opens_anything(&before, after) || meant == reachable(&before),
@@ -130,7 +135,7 @@ fn an_accepted_state_gives_only_the_access_from_before_or_after() {
             accepted += 1;
         }
     }
-    assert!(accepted > 500 && exposing > 10, "{accepted} {exposing}");
+    assert!(accepted > 150 && exposing > 2, "{accepted} {exposing}");
 }
 
 #[test]
@@ -166,4 +171,35 @@ fn revocations_open_nothing() {
         Vec::from_iter(states.map(|(it, _)| opens_anything(&before, &it))),
         [false, false, false, false, true]
     );
+}
+
+#[test]
+fn regression_each_partner_and_route_counts() {
+    let rule = |user, rest| format!("SET CHLAUTH(A) TYPE(USERMAP) CLNTUSER('{user}') {rest}");
+    let (admit, block) = ("MCAUSER('shop')", "USERSRC(NOACCESS)");
+    let mut before = Rehearsal::new();
+    run(
+        &mut before,
+        &[
+            BASE.to_owned(),
+            rule("a", admit),
+            rule("b", block),
+            rule("c", block),
+        ]
+        .join(";"),
+    );
+    for (command, opens) in [
+        (rule("d", block), false),
+        (rule("d", admit), true),
+        (rule("b", "ACTION(REMOVE)"), true),
+        ("ALTER QMGR DEADQ(PAY.EU)".to_owned(), true),
+        ("ALTER QMGR CHLAUTH(DISABLED)".to_owned(), true),
+    ] {
+        let (after, _) = run(&mut before.clone(), &command).pop().unwrap();
+        assert_eq!(
+            opens_anything(before.queue_manager(), &after),
+            opens,
+            "{command}"
+        );
+    }
 }

@@ -57,19 +57,18 @@ pub(super) fn still_to_run<'a>(
             Ok(_) | Err(_) => {}
         }
     }
-    let wanted = starts.len();
     starts.retain(|name, _| {
         stopped.contains(name.as_str())
             || (!changed.contains_key(name.as_str())
                 && local.is_some_and(|it| !it.channels.is_stopped(name)))
     });
-    // Its successor may be among the channels that are not defined, or do not start.
+    // The skipped commands may have given it a successor, or given a sender's messages another route.
     stops.retain(|name, _| {
         channel(name.as_str()).is_some_and(|it| {
             !changed
                 .iter()
                 .any(|(other, kind)| other != name.as_str() && *kind == it.kind())
-                && (it.sending().is_none() || starts.len() == wanted)
+                && !matches!(it.type_word(), "SDR" | "SVR" | "CLUSSDR" | "CLUSRCVR")
         })
     });
     starts.into_values().chain(stops.into_values()).collect()

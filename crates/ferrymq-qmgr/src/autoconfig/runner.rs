@@ -78,6 +78,12 @@ pub(super) fn mark_as_new(host: &Host, name: &QueueManagerName) -> Result<(), Ru
     })
 }
 
+/// Whether the queue manager is new, or in an unsafe state.
+pub(super) fn must_run(host: &Host, name: &QueueManagerName) -> Result<bool, RunError> {
+    let progress: Option<Progress> = Scripts::EachStart.file(host, name).load()?;
+    Ok(progress.is_some_and(|it| it.is_new || it.must_finish))
+}
+
 impl Progress {
     /// Their positions count from the next stage.
     fn add_refusals(&mut self, refusals: BTreeMap<u32, Refusal>) {

@@ -234,7 +234,7 @@ impl Script {
                 && let Err(exposed) = access.check(&*own(&state)?, &changed)
             {
                 return Some(format!(
-                    "{exposed} on {name} during {separator}. Put the restriction before that command"
+                    "{exposed} on {name} during {separator}. Put the restriction before that command, or the grant after it"
                 ));
             }
         }
