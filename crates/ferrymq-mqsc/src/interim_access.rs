@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_authority::{EVERYBODY, ObjectName, User, check_user, records_decide, rights};
+use ferrymq_authority::{
+    EVERYBODY, ObjectName, REST_PROFILE, User, check_queue_enforceable, check_user, records_decide,
+    rights,
+};
 use ferrymq_objects::{
     AttributeValue, Authority, AuthorityObject, AuthorityProfile, ChannelRule, CheckClient,
     ConnectionAuthentication, DefinitionKey, Enabled, Entity, KeptKind, ObjectClass, Queue,
@@ -142,7 +145,11 @@ impl<'a> InterimAccess<'a> {
         changed: &DefinitionKey,
     ) -> (BTreeSet<ChannelName>, BTreeSet<ObjectName>) {
         let states = [self.before, state, self.after];
-        let channels = states.into_iter().flat_map(|it| it.channels.keys());
+        let rest = ChannelName::new(REST_PROFILE).ok();
+        let channels = states
+            .into_iter()
+            .flat_map(|it| it.channels.keys())
+            .chain(&rest);
         let objects = states.into_iter().flat_map(|it| {
             let queues = it
                 .queues
@@ -166,7 +173,10 @@ impl<'a> InterimAccess<'a> {
         };
         match changed {
             DefinitionKey::Object(class, name)
-                if *class != ObjectClass::Kept(KeptKind::AuthenticationInformation) =>
+                if !matches!(
+                    class,
+                    ObjectClass::Kept(KeptKind::AuthenticationInformation | KeptKind::Policy)
+                ) =>
             {
                 let object =
                     AuthorityObject::of_class(*class).map(|kind| only((kind, name.clone())));
@@ -338,6 +348,11 @@ fn allowed(
     entity: &Entity,
     (kind, name): &ObjectName,
 ) -> BTreeSet<Authority> {
+    if *kind == AuthorityObject::Queue
+        && QueueName::new(name).is_ok_and(|it| check_queue_enforceable(objects, &it).is_err())
+    {
+        return BTreeSet::new();
+    }
     let mut user = User::default();
     match entity {
         Entity::Principal(name) => user.name.clone_from(name),
@@ -366,9 +381,13 @@ struct Admission {
 
 impl Admission {
     fn of(objects: &QueueManager, name: &ChannelName) -> Option<Self> {
-        let (channel, mut found) = (objects.channels.get(name)?, Self::default());
+        let (channel, mut found) = (objects.channels.get(name), Self::default());
+        // The REST API has records, but no channel.
+        if channel.is_none() && name.as_str() != REST_PROFILE {
+            return None;
+        }
         let setting = |keyword: &&str| {
-            let value = channel.setting(keyword)?;
+            let value = channel?.setting(keyword)?;
             let value = value
                 .as_str()
                 .filter(|it| !matches!(it.trim(), "" | "OPTIONAL"))?;
@@ -380,7 +399,7 @@ impl Admission {
         found
             .others
             .extend(CHANNEL_IDENTITY.iter().filter_map(setting));
-        found.takes_calls = !matches!(channel.type_word(), "SDR" | "CLUSSDR");
+        found.takes_calls = channel.is_none_or(|it| !matches!(it.type_word(), "SDR" | "CLUSSDR"));
         if !found.takes_calls {
             return Some(found);
         }
@@ -395,7 +414,10 @@ impl Admission {
         );
         let is_enabled = objects.attributes.channel_authentication == Enabled::Yes;
         for rule in objects.channel_rules.values().flatten() {
-            if is_enabled && !rule.warn && Glob::Asterisk.matches(&rule.profile, name.as_str()) {
+            let takes_patterns = channel.is_some() || !rule.addresses.is_empty();
+            let applies = rule.profile == name.as_str()
+                || (takes_patterns && Glob::Asterisk.matches(&rule.profile, name.as_str()));
+            if is_enabled && !rule.warn && applies {
                 found.add_rule(objects, name, rule);
             }
         }

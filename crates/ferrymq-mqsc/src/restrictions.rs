@@ -278,12 +278,15 @@ fn is_for_clients(clauses: &[Clause]) -> bool {
         .any(|it| it.keyword == "CHLTYPE" && value(it) == "CLNTCONN")
 }
 
+fn keywords() -> impl Iterator<Item = &'static str> {
+    [KEYWORDS, CHANNEL_IDENTITY, CHANNEL_LIMITS]
+        .into_iter()
+        .flatten()
+        .copied()
+}
+
 fn is_keyword(word: &str) -> bool {
-    let mut all = KEYWORDS
-        .iter()
-        .chain(CHANNEL_IDENTITY)
-        .chain(CHANNEL_LIMITS);
-    all.any(|it| it.eq_ignore_ascii_case(word))
+    keywords().any(|it| it.eq_ignore_ascii_case(word))
 }
 
 /// Whether a stray `+` has joined the next command to it.
@@ -298,7 +301,17 @@ fn is_joined(command: &str) -> bool {
 }
 
 fn is_misspelt(command: &str) -> bool {
-    parse(command).is_err_and(|it| it.suggestion.as_deref().is_some_and(is_keyword))
+    parse(command).is_err_and(|error| match &error.suggestion {
+        Some(word) => is_keyword(word),
+        // After a missing `+`, an attribute stands in the place of the verb.
+        None => {
+            command
+                .trim_start()
+                .to_ascii_uppercase()
+                .starts_with(&error.word.to_ascii_uppercase())
+                && error.suggest(keywords()).suggestion.is_some()
+        }
+    })
 }
 
 fn controls_access(command: &str) -> bool {
@@ -325,6 +338,8 @@ mod tests {
 +ALTER QMGR CONAUTH(USERS)
 +ALTER QALIAS(NONE) TARGET(PUBLIC)
 +MCAUSER('few')
++MCAUSR('few')
+-MAXINST(1)
 +
 +DEFINE CHANNEL(OLD) CHLTYPE(SVRCONN) MCAUSER('few') MAXINST(X) REPLACE
 +DEFINE CHANNEL(NEW) CHLTYPE(SVRCONN);DEFINE CHANNEL(NEW) CHLTYPE(SVRCONN) MCAUSR('few') REPLACE

@@ -203,3 +203,26 @@ fn regression_each_partner_and_route_counts() {
         );
     }
 }
+
+#[test]
+fn regression_policies_and_the_records_of_the_rest_api_restrict_too() {
+    for restriction in [
+        "SET POLICY(PAY.EU) SIGNALG(SHA256)",
+        "SET CHLAUTH(SYSTEM.REST) TYPE(BLOCKUSER) USERLIST('eve')",
+    ] {
+        let mut definitions = Rehearsal::new();
+        let (before, _) = run(&mut definitions, BASE).pop().unwrap();
+        let states = run(
+            &mut definitions,
+            &format!("SET AUTHREC PROFILE('**') # AUTHADD(GET);{restriction}"),
+        );
+        let (granted, after) = (&states[0].0, &states[1].0);
+        assert!(
+            InterimAccess::new(&before, after)
+                .check(granted, &[])
+                .is_err(),
+            "{restriction}"
+        );
+        assert!(opens_anything(after, granted), "{restriction}");
+    }
+}
