@@ -437,7 +437,14 @@ DEFINE SUB(S#) TOPICSTR('s#') DESTCLAS(MANAGED)
 ALTER SUB(S#) DEST(B#)
 DELETE SUB(S#)";
 
-async fn compare_with_single_commands(rigs: [Rig; 2]) {
+/// A queue with messages would stay without its record.
+const DELETION: &str = "because DELETE QLOCAL";
+/// A grant would reach the queue that has the alias's name.
+const ALIAS: &str = "because DEFINE QALIAS";
+
+/// `expected` has the round and the cause of each script that is cancelled.
+async fn compare_with_single_commands(rigs: [Rig; 2], expected: &[(u32, &str)]) {
+    let mut cancellations = Vec::new();
     let [planned, single] = &rigs;
     let mut random = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
     for round in 0..9 {
@@ -472,11 +479,7 @@ async fn compare_with_single_commands(rigs: [Rig; 2]) {
                 .iter()
                 .find(|(_, it)| it.lines[0].starts_with("FMQ9111E"));
             let end = cancelled.map_or(script.len(), |(position, _)| *position);
-            // Only an authority record can make these scripts unsafe.
-            assert!(
-                cancelled.is_none() || script.iter().any(|it| it.contains("AUTHREC")),
-                "{script:#?}"
-            );
+            cancellations.extend(cancelled.map(|(_, it)| (round, it.lines[0].clone())));
             for (position, command) in script[..end].iter().enumerate() {
                 let answer =
                     commands::run(single.server(), &local, command, "rig", None, EVERYTHING);
@@ -501,6 +504,10 @@ async fn compare_with_single_commands(rigs: [Rig; 2]) {
         }
     }
     assert_eq!(exported(planned), exported(single));
+    assert_eq!(cancellations.len(), expected.len(), "{cancellations:#?}");
+    for (found, (round, cause)) in cancellations.iter().zip(expected) {
+        assert!(found.0 == *round && found.1.contains(cause), "{found:?}");
+    }
     for rig in rigs {
         rig.stop().await;
     }
@@ -508,10 +515,32 @@ async fn compare_with_single_commands(rigs: [Rig; 2]) {
 
 #[tokio::test]
 async fn a_script_has_the_result_of_its_commands_one_by_one() {
-    compare_with_single_commands([Rig::start().await, Rig::start().await]).await;
+    compare_with_single_commands(
+        [Rig::start().await, Rig::start().await],
+        &[
+            (0, DELETION),
+            (0, DELETION),
+            (0, ALIAS),
+            (4, ALIAS),
+            (6, ALIAS),
+            (8, DELETION),
+        ],
+    )
+    .await;
 }
 
 #[tokio::test]
 async fn a_script_has_the_result_of_its_commands_one_by_one_in_a_uniform_cluster() {
-    compare_with_single_commands([Rig::uniform("").await, Rig::uniform("").await]).await;
+    compare_with_single_commands(
+        [Rig::uniform("").await, Rig::uniform("").await],
+        &[
+            (0, DELETION),
+            (0, DELETION),
+            (0, ALIAS),
+            (5, DELETION),
+            (6, ALIAS),
+            (8, DELETION),
+        ],
+    )
+    .await;
 }
