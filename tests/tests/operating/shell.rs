@@ -9,7 +9,9 @@ use std::process::{Command, Stdio};
 use ferrymq_tests::cluster::{binary, network_threads};
 use ferrymq_tests::command_line::Home;
 use ferrymq_tests::skip::skipped;
+use nix::sys::prctl::set_child_subreaper;
 use nix::sys::signal::{Signal, killpg};
+use nix::sys::wait::{Id, WaitPidFlag, waitid};
 use nix::unistd::Pid;
 
 /// `eventually CONDITION` repeats a command until it succeeds; the script's time limit bounds it. `revocation_list DIRECTORY` prints
@@ -50,6 +52,18 @@ fn reserve_port() -> (u16, TcpListener) {
     reserved.expect("fewer than 50 tests run at once")
 }
 
+/// A killed node keeps its ports until its last thread has left the kernel, which can take long on a busy disk.
+fn kill_and_wait(group: Pid) {
+    let killed = killpg(group, Signal::SIGKILL);
+    assert!(matches!(killed, Ok(()) | Err(nix::Error::ESRCH)));
+    loop {
+        match waitid(Id::PGid(group), WaitPidFlag::WEXITED) {
+            Ok(_) | Err(nix::Error::EINTR) => {}
+            Err(error) => return assert_eq!(error, nix::Error::ECHILD),
+        }
+    }
+}
+
 /// The output of a script in which every command succeeded. Its background processes are killed when it ends.
 #[track_caller]
 pub(crate) fn run(home: &Home, script: &str) -> String {
@@ -58,6 +72,7 @@ pub(crate) fn run(home: &Home, script: &str) -> String {
     let [link, out, err] = ["ferrymq", "out", "err"].map(|name| scratch.path().join(name));
     std::os::unix::fs::symlink(binary(), link).expect("link the binary");
     let (port, _reservation) = reserve_port();
+    set_child_subreaper(true).expect("adopt the script's background processes");
     let mut child = Command::new("timeout")
         .args(["400", "bash", "-c", &format!("{PRELUDE}{script}")])
         .current_dir(home)
@@ -77,10 +92,17 @@ pub(crate) fn run(home: &Home, script: &str) -> String {
         .spawn()
         .expect("start bash");
     let status = child.wait().expect("wait for bash");
-    let killed = killpg(Pid::from_raw(child.id().cast_signed()), Signal::SIGKILL);
-    assert!(matches!(killed, Ok(()) | Err(nix::Error::ESRCH)));
+    kill_and_wait(Pid::from_raw(child.id().cast_signed()));
     let [out, err] = [out, err].map(|file| fs::read_to_string(file).expect("read the output"));
     let tail = &err[err.floor_char_boundary(err.len().saturating_sub(3000))..];
     assert!(status.success(), "{status}\n{out}\n{tail}");
     out
+}
+
+#[test]
+fn regression_no_process_outlives_the_reservation_of_its_ports() {
+    let script = "for n in $(seq 20); do (nice sleep 400 & echo $!); done";
+    let processes = run(&Home::new(), script);
+    let has_ended = |id: &&str| !Path::new("/proc").join(id).exists();
+    assert_eq!(processes.lines().rev().filter(has_ended).count(), 20);
 }
