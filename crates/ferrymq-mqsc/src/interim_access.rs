@@ -250,8 +250,13 @@ impl<'a> InterimAccess<'a> {
         let trimmed = states.map(|it| self.with_records_of(it, object));
         let is_filled =
             queue(state, object).is_some_and(|it| self.filled.contains(&it.base().name));
-        let exact =
-            AuthorityProfile::new(object.0, &object.1).and_then(|it| state.authorities.get(&it));
+        let exact = AuthorityProfile::new(object.0, &object.1);
+        let has_own_record = |all: &QueueManager, entity: &Entity| {
+            exact
+                .as_ref()
+                .and_then(|it| all.authorities.get(it))
+                .is_some_and(|it| it.contains_key(entity))
+        };
         let everybody = Entity::Group(EVERYBODY.to_owned());
         let records = trimmed.iter().flat_map(|it| it.authorities.values());
         let entities = BTreeSet::from_iter(records.flat_map(|it| it.keys()).chain([&everybody]));
@@ -265,11 +270,19 @@ impl<'a> InterimAccess<'a> {
                 }
             });
             // The deletion of a queue takes its own records along, which restricts nobody.
-            if exists && !remains && exact.is_some_and(|it| it.contains_key(entity)) {
+            if exists && !remains && has_own_record(state, entity) {
                 after.clone_from(&now);
             }
             than_before |= !now.is_subset(&before);
             than_after |= !now.is_subset(&after);
+            // A record that closes a queue is needed until that is deleted.
+            if exists
+                && !remains
+                && has_own_record(self.before, entity)
+                && !has_own_record(state, entity)
+            {
+                after.clear();
+            }
             if (exists && !existed) || is_filled {
                 before.clear();
             }

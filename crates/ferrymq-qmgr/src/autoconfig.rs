@@ -5,6 +5,7 @@ mod first_start;
 mod moves;
 mod progress_file;
 pub(crate) mod runner;
+mod unfinished;
 
 use std::collections::BTreeMap;
 use std::io;

@@ -153,30 +153,60 @@ fn regression_a_new_queue_manager_does_not_start_late_without_its_scripts() {
     );
 }
 
-#[test]
-fn regression_a_node_does_not_serve_a_grant_that_a_crash_has_left_unrestricted() {
-    let script = r#"
-        sed -i 's/, strict = true//' node.toml
-        echo 'DEFINE QLOCAL(OLD); DEFINE QLOCAL(PAY); ALTER QMGR AUTHREC(ENABLED)' >start.mqsc
-        serve; stop
-        cat >start.mqsc <<END
+/// `split` grants access before a `MOVE`, and restricts it afterwards. `older` only defines the queues.
+const SPLIT: &str = r#"
+    sed -i 's/, strict = true//' node.toml
+    echo 'DEFINE QLOCAL(OLD) REPLACE; DEFINE QLOCAL(PAY) REPLACE; ALTER QMGR AUTHREC(ENABLED)' | tee older >start.mqsc
+    cat older - >split <<END
 SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) GROUP('apps') AUTHADD(GET)
 MOVE QLOCAL(OLD) TOQLOCAL(PAY)
 SET AUTHREC PROFILE(PAY) OBJTYPE(QUEUE) GROUP('apps') AUTHADD(NONE)
 END
+    records() { serve; [ $(ferrymq config export | grep -c apps) = $1 ]; stop; }
+"#;
+
+#[test]
+fn regression_a_node_does_not_serve_a_grant_that_a_crash_has_left_unrestricted() {
+    let script = r#"
+        cp split start.mqsc
         FERRYMQ_CRASH_AT=move.after_page serve && exit 1
-        mv start.mqsc away
-        serve && exit 1
-        : >start.mqsc
-        serve && exit 1
+        for edit in rm touch 'cp older' touch; do $edit start.mqsc; serve && exit 1; done
         cat log
-        mv away start.mqsc
-        serve
-        [ $(ferrymq config export | grep -c apps) = 2 ]
+        file=$(tail -1 log | sed 's/.* or delete \(.*\) to serve.*/\1/')
+        cp -a data crashed
+        again() { rm -r data; cp -a crashed data; }
+        rm $file; records 1
+        again; echo "DELETE AUTHREC PROFILE('**') OBJTYPE(QUEUE) GROUP('apps')" >>start.mqsc; records 0
+        again; sed s/NONE/INQ/ split >start.mqsc; records 2
+        again; cp split start.mqsc; records 2
+        cp older start.mqsc; records 2
     "#;
+    for setup in [
+        "serve; stop",
+        "sed -i 's/mqsc = /first_start = /' node.toml",
+    ] {
+        let log = shell::run(&Home::new(), &format!("{NODE}{SPLIT}{setup}{script}"));
+        assert_has(
+            &log,
+            "QM1 must not serve until the restrictions of its scripts apply",
+        );
+        assert_has(&log, "GROUP(apps) has GET on QUEUE(PAY)");
+    }
+}
+
+#[test]
+fn regression_no_grant_precedes_its_restriction_unless_that_can_be_recorded() {
+    let script = r"
+        serve; stop
+        cp split start.mqsc
+        ln -s /dev/full data/autoconfig-unfinished.QM1.unfinished
+        records 0
+        cat log
+        records 2
+    ";
     assert_has(
-        &shell::run(&Home::new(), &format!("{NODE}{script}")),
-        "QM1 must not serve until the restrictions of its scripts apply",
+        &shell::run(&Home::new(), &format!("{NODE}{SPLIT}{script}")),
+        "No space left on device",
     );
 }
 

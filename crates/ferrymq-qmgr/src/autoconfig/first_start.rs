@@ -14,6 +14,7 @@ use tracing::{error, info, warn};
 use super::progress_file::ProgressFile;
 use super::read_scripts;
 use super::runner::{self, Runner, Scripts};
+use super::unfinished::Unfinished;
 use crate::commands::CommandServer;
 use crate::commands::stages::Rules;
 use crate::error::RunError;
@@ -85,12 +86,16 @@ pub(super) async fn run(
     is_new: bool,
 ) -> Result<(), RunError> {
     let host = server.host();
-    if host.config().autoconfig.first_start.is_empty() {
+    let mut unfinished = Unfinished::load(host, Scripts::FirstStart, name)?;
+    if host.config().autoconfig.first_start.is_empty() && !unfinished.exists() {
         return Scripts::FirstStart.file(host, name).remove();
     }
     let file = ProgressFile::new(host, "first-start", name);
     let deferred = match file.load()? {
-        None if !is_new => return Scripts::FirstStart.file(host, name).remove(),
+        None if !is_new => {
+            unfinished.remove()?;
+            return Scripts::FirstStart.file(host, name).remove();
+        }
         Some(Progress::Deferred(steps)) => steps,
         earlier @ (None | Some(Progress::Started)) => {
             let mut steps = steps(server, name)?;
@@ -105,6 +110,7 @@ pub(super) async fn run(
                         "the uniform cluster has other members, so this repeated first start skips its shared definitions; find missing ones with `ferrymq config diff` on its scripts"
                     );
                 }
+                unfinished.remove()?;
                 steps.retain(|step| step.action().is_some_and(|it| is_for_this_member(&it)));
             }
             check_confirmed(server, name, &steps)?;

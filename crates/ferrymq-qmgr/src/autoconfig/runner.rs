@@ -14,6 +14,7 @@ use xxhash_rust::xxh3::Xxh3;
 use super::channels;
 use super::moves::{Moves, is_drained, keep_messages, omit, spare_all_queues};
 use super::progress_file::ProgressFile;
+use super::unfinished::Unfinished;
 use crate::commands::CommandServer;
 use crate::commands::stages::{Refusal, Rules, RunStage, StageResult, run_stage};
 use crate::error::RunError;
@@ -44,11 +45,21 @@ impl Scripts {
     }
 
     pub(super) fn file(self, host: &Host, name: &QueueManagerName) -> ProgressFile {
-        let prefix = match self {
-            Self::FirstStart => "first-start-stage",
-            Self::EachStart => "autoconfig-stage",
-        };
-        ProgressFile::new(host, prefix, name)
+        ProgressFile::new(host, &format!("{}-stage", self.prefix()), name)
+    }
+
+    pub(super) const fn prefix(self) -> &'static str {
+        match self {
+            Self::FirstStart => "first-start",
+            Self::EachStart => "autoconfig",
+        }
+    }
+
+    const fn key(self) -> &'static str {
+        match self {
+            Self::FirstStart => "autoconfig.first_start",
+            Self::EachStart => "autoconfig.mqsc",
+        }
     }
 }
 
@@ -64,14 +75,15 @@ struct Progress {
     moves: Moves,
     /// The channels that the scripts have stopped.
     stopped: BTreeSet<String>,
-    /// The definitions may expose messages until the scripts have run to their end.
-    must_finish: bool,
     /// The queue manager has never served, so it has no earlier definitions to keep if the scripts are cancelled.
     is_new: bool,
 }
 
 /// For a queue manager that is about to be created.
 pub(super) fn mark_as_new(host: &Host, name: &QueueManagerName) -> Result<(), RunError> {
+    for scripts in [Scripts::FirstStart, Scripts::EachStart] {
+        Unfinished::load(host, scripts, name)?.remove()?;
+    }
     Scripts::EachStart.file(host, name).save(&Progress {
         is_new: true,
         ..Progress::default()
@@ -81,7 +93,8 @@ pub(super) fn mark_as_new(host: &Host, name: &QueueManagerName) -> Result<(), Ru
 /// Whether the queue manager is new, or in an unsafe state.
 pub(super) fn must_run(host: &Host, name: &QueueManagerName) -> Result<bool, RunError> {
     let progress: Option<Progress> = Scripts::EachStart.file(host, name).load()?;
-    Ok(progress.is_some_and(|it| it.is_new || it.must_finish))
+    Ok(progress.is_some_and(|it| it.is_new)
+        || Unfinished::load(host, Scripts::EachStart, name)?.exists())
 }
 
 impl Progress {
@@ -120,6 +133,7 @@ pub(crate) struct Runner<'a> {
     commands: Vec<String>,
     file: ProgressFile,
     progress: Progress,
+    unfinished: Unfinished,
     is_resumed: bool,
 }
 
@@ -151,6 +165,7 @@ impl<'a> Runner<'a> {
             commands,
             file,
             progress,
+            unfinished: Unfinished::load(host, scripts, name)?,
             is_resumed,
         })
     }
@@ -163,17 +178,22 @@ impl<'a> Runner<'a> {
         unread: Option<String>,
     ) -> Result<BTreeMap<usize, Refusal>, RunError> {
         let has_work = unread.is_some() || !self.commands.is_empty();
-        self.progress.must_finish |= std::mem::take(&mut self.progress.is_new) && has_work;
-        let was_unsafe = self.progress.must_finish;
+        if std::mem::take(&mut self.progress.is_new) && has_work && !self.unfinished.exists() {
+            self.unfinished.save(&[])?;
+        }
+        let earlier = self.unfinished.commands();
         let mut ending = Box::pin(self.rehearse(unread)).await?;
         let change_before = self.last_change();
         if ending.is_none() {
             ending = Box::pin(self.run_stages()).await?;
         }
-        self.progress.must_finish &= ending.is_some()
-            && (was_unsafe || self.progress.next > 0 || self.last_change() != change_before);
+        if ending.is_none() {
+            self.unfinished.remove()?;
+        } else if self.progress.next == 0 && self.last_change() == change_before {
+            self.unfinished.restore(earlier)?;
+        }
         let is_replicated = self.server.host().is_replicated(self.name);
-        let serves = is_replicated || !(self.rules.is_strict || self.progress.must_finish);
+        let serves = is_replicated || !(self.rules.is_strict || self.unfinished.exists());
         if let Some(ending) = &ending {
             Box::pin(self.skip_the_rest(ending, serves)).await;
         } else {
@@ -184,10 +204,7 @@ impl<'a> Runner<'a> {
         if serves || ending.is_none() {
             self.progress.stopped.clear();
         }
-        if self.progress.moves.is_empty()
-            && self.progress.stopped.is_empty()
-            && !self.progress.must_finish
-        {
+        if self.progress.moves.is_empty() && self.progress.stopped.is_empty() {
             self.file.remove()?;
         } else {
             self.progress.rewind(None);
@@ -195,9 +212,10 @@ impl<'a> Runner<'a> {
             drop(self.file.save(&self.progress));
         }
         match ending {
-            Some(Ending::Cancelled(cause)) if self.progress.must_finish => {
+            Some(Ending::Cancelled(cause)) if self.unfinished.exists() => {
                 Err(RunError::Config(format!(
-                    "autoconfig.mqsc: {} must not serve until the restrictions of its scripts apply, but {cause}",
+                    "{}: {} must not serve until the restrictions of its scripts apply, but {cause}",
+                    self.scripts.key(),
                     self.name
                 )))
             }
@@ -218,34 +236,43 @@ impl<'a> Runner<'a> {
 
     /// Decides whether the stages may run.
     async fn rehearse(&mut self, unread: Option<String>) -> Result<Option<Ending>, RunError> {
-        let was_unsafe = self.progress.must_finish;
+        let was_unsafe = self.unfinished.exists();
+        let last_resort = format!(
+            "or delete {} to serve as it is",
+            self.unfinished.path().display()
+        );
         if self.commands.is_empty() {
             // Their volume may not be mounted.
-            let empty = || {
-                format!(
-                    "they are now empty. Restore them, or delete {} to serve as it is",
-                    self.file.path().display()
-                )
-            };
+            let empty = || format!("they are now empty. Restore them, {last_resort}");
             return Ok(was_unsafe.then(|| Ending::Cancelled(unread.unwrap_or_else(empty))));
         }
-        // A first start serves nobody until it has succeeded.
-        if self.scripts == Scripts::FirstStart || (self.is_resumed && unread.is_none()) {
+        if self.is_resumed && unread.is_none() {
             return Ok(None);
         }
-        let result = match self
-            .run_patiently(Rules {
-                is_rehearsal: true,
-                has_unread: unread.is_some(),
-                ..self.rules
-            })
-            .await?
-        {
-            Ok(result) => result,
-            Err(cause) => return Ok(Some(Ending::Interrupted(cause.reason))),
+        let replaced = self.unfinished.replaced_by(&self.written);
+        let rules = Rules {
+            is_rehearsal: true,
+            has_unread: unread.is_some(),
+            ..self.rules
         };
+        let mut result = StageResult::default();
+        if self.scripts == Scripts::EachStart || !replaced.is_empty() {
+            result = match self.run_patiently(rules, &replaced).await? {
+                Ok(result) => result,
+                Err(cause) => return Ok(Some(Ending::Interrupted(cause.reason))),
+            };
+        }
+        let left_open = result.forecast.left_open.map(|it| {
+            format!("they were changed after an unfinished run, and now end while {it}. Restore them, revoke that access in them, {last_resort}")
+        });
+        // A first start serves nobody until it has succeeded, and its stages report their own refusals.
+        if self.scripts == Scripts::FirstStart {
+            return match left_open {
+                Some(cause) => Ok(Some(Ending::Cancelled(cause))),
+                None => self.unfinished.save(&self.written).map(|()| None),
+            };
+        }
         self.progress.add_refusals(result.refusals);
-        self.progress.must_finish |= result.forecast.must_finish;
         if self.rules.is_strict && result.missed.is_some() {
             return Ok(Some(Ending::Refused));
         }
@@ -253,7 +280,17 @@ impl<'a> Runner<'a> {
         let missed = unread
             .or(result.missed)
             .filter(|_| was_unsafe || result.forecast.opens);
-        Ok(missed.or(result.forecast.exposure).map(Ending::Cancelled))
+        if let Some(cause) = missed.or(result.forecast.exposure).or(left_open) {
+            return Ok(Some(Ending::Cancelled(cause)));
+        }
+        if result.forecast.must_finish
+            && let Err(cause) = self.unfinished.save(&self.written)
+        {
+            return Ok(Some(Ending::Cancelled(format!(
+                "they grant access before they restrict it, and their progress cannot be saved ({cause}). Correct that"
+            ))));
+        }
+        Ok(None)
     }
 
     async fn run_stages(&mut self) -> Result<Option<Ending>, RunError> {
@@ -318,10 +355,13 @@ impl<'a> Runner<'a> {
             })),
             // A node with a full disk must start, so that it can be drained.
             Ok(()) | Err(_) => {
-                self.run_patiently(Rules {
-                    is_repeat,
-                    ..self.rules
-                })
+                self.run_patiently(
+                    Rules {
+                        is_repeat,
+                        ..self.rules
+                    },
+                    &[],
+                )
                 .await
             }
         }
@@ -331,6 +371,7 @@ impl<'a> Runner<'a> {
     async fn run_patiently(
         &mut self,
         mut rules: Rules,
+        replaced: &[String],
     ) -> Result<Result<StageResult, Failure>, RunError> {
         let (host, name) = (self.server.host(), self.name);
         let (mut repeats, mut has_warned) = (0..REPEATS_MAX, false);
@@ -339,12 +380,13 @@ impl<'a> Runner<'a> {
                 .commands
                 .get_mut(self.progress.next..)
                 .unwrap_or_default();
-            let cause = match run_where_active(self.server, name, rest, rules).await {
+            let cause = match run_where_active(self.server, name, rest, rules, replaced).await {
                 Err(cause) if host.is_configured(name) => cause,
                 // In a new cluster, the restriction is accepted once all nodes run at the same time.
                 Ok(stage)
                     if stage.missed.is_some()
-                        && self.progress.must_finish
+                        && !rules.defers
+                        && self.unfinished.exists()
                         && !host.metadata().awaits_confirmation()
                         && stage
                             .refusals
@@ -363,7 +405,7 @@ impl<'a> Runner<'a> {
             };
             // A single copy serves without a majority, so its start does not wait for one.
             if self.scripts == Scripts::EachStart
-                && !(host.is_replicated(name) || self.progress.must_finish)
+                && !(host.is_replicated(name) || self.unfinished.exists())
                 && (cause.reason == ReasonCode::NO_QUORUM || repeats.next().is_none())
             {
                 return Ok(Err(cause));
@@ -421,6 +463,7 @@ impl<'a> Runner<'a> {
                     self.name,
                     std::slice::from_mut(command),
                     self.rules,
+                    &[],
                 )
                 .await
                 {
@@ -442,9 +485,10 @@ async fn run_where_active(
     name: &QueueManagerName,
     commands: &mut [String],
     rules: Rules,
+    replaced: &[String],
 ) -> Result<StageResult, Failure> {
     if let Some(local) = server.queue_managers().local(name) {
-        return Box::pin(run_stage(server, &local, commands, rules)).await;
+        return Box::pin(run_stage(server, &local, commands, rules, replaced)).await;
     }
     if server.host().is_replicated(name) {
         spare_all_queues(name, commands);
@@ -455,7 +499,11 @@ async fn run_where_active(
         is_repeat: true,
         ..rules
     };
-    let call = RunStage { commands, rules };
+    let call = RunStage {
+        commands,
+        rules,
+        replaced: replaced.to_vec(),
+    };
     let answer = server.replication().ask_member(name, 0, &call);
     let answer = server.host().shutdown().run_until_cancelled(answer).await;
     answer.unwrap_or_else(|| Err(ReasonCode::STOPPING.into()))

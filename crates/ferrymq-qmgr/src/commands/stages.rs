@@ -112,6 +112,8 @@ pub(crate) struct RunStage {
     pub(crate) commands: Vec<String>,
     #[prost(message, required, tag = "2")]
     pub(crate) rules: Rules,
+    #[prost(string, repeated, tag = "3")]
+    pub(crate) replaced: Vec<String>,
 }
 
 impl MemberCall for RunStage {
@@ -128,13 +130,15 @@ impl RunStage {
         local: LocalQueueManager,
     ) -> Result<StageResult, Failure> {
         let owner = server.clone();
-        let stage = async move { run_stage(&owner, &local, &self.commands, self.rules).await };
+        let stage = async move {
+            run_stage(&owner, &local, &self.commands, self.rules, &self.replaced).await
+        };
         let task = server.host().tasks().spawn(stage);
         task.await.map_err(|_| unexpected())?
     }
 }
 
-/// Runs the first stage of `commands`.
+/// Runs the first stage of `commands`. A rehearsal compares them with `replaced`, the definitions of an unfinished run.
 ///
 /// # Errors
 /// The stage was interrupted, and may or may not have taken effect.
@@ -143,6 +147,7 @@ pub(crate) async fn run_stage(
     local: &LocalQueueManager,
     commands: &[String],
     rules: Rules,
+    replaced: &[String],
 ) -> Result<StageResult, Failure> {
     // A stage whose caller has left may still be running.
     let _turn = server.script_turn(local.handle.name()).await;
@@ -154,7 +159,7 @@ pub(crate) async fn run_stage(
         seen: u64::MAX,
     };
     if rules.is_rehearsal {
-        return rehearsal::run(&executor, commands, rules.has_unread)
+        return rehearsal::run(&executor, commands, replaced, rules.has_unread)
             .boxed()
             .await;
     }

@@ -340,6 +340,42 @@ async fn regression_a_cancelled_script_leaves_no_channel_half_way() {
 }
 
 #[tokio::test]
+async fn regression_a_cancelled_script_stops_a_sender_unless_it_would_have_changed_a_route() {
+    let rig = Rig::start().await;
+    let route = [
+        "DEFINE QLOCAL(X) USAGE(XMITQ) TRIGDATA(OUT) REPLACE",
+        "DEFINE QREMOTE(R) RNAME(R) RQMNAME(FAR) XMITQ(X) REPLACE",
+        "DEFINE QALIAS(A) TARGQ(R) CLUSTER(' ') REPLACE",
+        "DEFINE CHANNEL(OUT) CHLTYPE(SDR) CONNAME('localhost(1)') XMITQ(X) REPLACE",
+    ];
+    assert_eq!(run(&rig, &route).await, [0; 0]);
+    for (change, stops) in [
+        ("ALTER QREMOTE(R) XMITQ(Y)", false),
+        ("ALTER QALIAS(A) TARGQ(Q)", false),
+        ("ALTER QLOCAL(X) TRIGDATA(OTHER)", false),
+        ("ALTER QMGR DEFXMITQ(Y)", false),
+        ("DELETE QREMOTE(R)", false),
+        ("DEFINE CHANNEL(OTHER) CHLTYPE(SVR) XMITQ(X)", false),
+        ("DEFINE QLOCAL(NEW) CLUSTER(' ')", true),
+    ] {
+        let rest = [
+            "STOP CHANNEL(OUT)",
+            change,
+            GRANTS[1],
+            "ALTER CHANNEL(BOD) CHLTYPE(SVRCONN) MCAUSER('few')",
+        ];
+        let refused = run(&rig, &[route, rest].concat()).await;
+        let is_stopped = member(&rig, 0).channels.is_stopped(&"OUT".parse().unwrap());
+        assert_eq!(
+            (is_stopped, refused.len()),
+            (stops, 8 - usize::from(stops)),
+            "{change}"
+        );
+    }
+    rig.stop().await;
+}
+
+#[tokio::test]
 async fn regression_a_revocation_applies_although_another_restriction_fails() {
     let rig = Rig::start().await;
     let script = [

@@ -30,6 +30,9 @@ pub(crate) struct Forecast {
     /// A restriction is missing, and they do something that may need it.
     #[prost(bool, tag = "3")]
     pub(crate) opens: bool,
+    /// Describes access at their end that would not exist if the scripts that they replace had finished first.
+    #[prost(string, optional, tag = "4")]
+    pub(crate) left_open: Option<String>,
 }
 
 /// The refusals of the result are those of restrictions.
@@ -39,6 +42,7 @@ pub(crate) struct Forecast {
 pub(super) async fn run(
     executor: &Executor<'_>,
     commands: &[String],
+    replaced: &[String],
     has_unread: bool,
 ) -> Result<StageResult, Failure> {
     // A node that has just started may be behind.
@@ -78,11 +82,17 @@ pub(super) async fn run(
         executor.local.handle.is_replicated(),
     );
     let is_incomplete = has_unread || result.missed.is_some();
+    let actions = replaced.iter().filter_map(|it| parse(it).ok()?.action());
+    script.replaced = actions.flat_map(|it| executor.command(it)).collect();
     let forecast =
         tokio::task::spawn_blocking(move || script.forecast(&me, is_serving, is_incomplete));
     result.forecast = forecast.await.map_err(|_| unexpected())?;
     match current {
-        Err(error) if result.forecast.must_finish || result.forecast.exposure.is_some() => {
+        Err(error)
+            if result.forecast.must_finish
+                || result.forecast.exposure.is_some()
+                || !replaced.is_empty() =>
+        {
             Err(error.reason().into())
         }
         Ok(_) | Err(_) => Ok(result),
@@ -104,6 +114,8 @@ struct Script {
     after: Definitions,
     stages: Vec<Stage>,
     last: Stage,
+    /// The definitions of an unfinished run of other scripts.
+    replaced: Vec<Command>,
     emptied: BTreeSet<QueueName>,
     /// It moves messages, or starts a channel that is stopped.
     releases_messages: bool,
@@ -116,6 +128,7 @@ impl Script {
             before,
             stages: Vec::new(),
             last: Stage::default(),
+            replaced: Vec::new(),
             emptied: BTreeSet::new(),
             releases_messages: false,
         }
@@ -187,7 +200,27 @@ impl Script {
             opens: is_incomplete
                 && (self.releases_messages
                     || change.is_none_or(|(before, after)| opens_anything(before, after))),
+            left_open: self.left_open(me),
         }
+    }
+
+    fn left_open(&self, me: &QueueManagerName) -> Option<String> {
+        if self.replaced.is_empty() {
+            return None;
+        }
+        let mut finished = Definitions::clone(&self.before);
+        let own = self
+            .stages
+            .iter()
+            .chain([&self.last])
+            .flat_map(|it| &it.accepted);
+        for command in self.replaced.iter().chain(own) {
+            drop(apply(&mut finished, command));
+        }
+        let finished = finished.queue_managers.get(me)?;
+        InterimAccess::new(finished, finished)
+            .check(self.after.queue_managers.get(me)?, &[])
+            .err()
     }
 
     /// Those that get the shared definitions while they serve.
