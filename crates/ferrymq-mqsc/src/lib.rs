@@ -99,7 +99,7 @@ pub use restrictions::Restrictions;
 pub use risks::risks;
 pub use runtime_display::listener_port;
 pub use script::{COMMAND_LENGTH_MAX, FedLine, LINE_LENGTH_MAX, Place, ScriptError, ScriptReader};
-pub use script_guard::{ScriptGuard, emptied_queue, is_interruption, purged_queue};
+pub use script_guard::{ScriptGuard, emptied_queue, is_interruption, purged_queue, runs_alone};
 pub use secrets::without_secrets;
 pub use similar_names::similar_queue;
 pub use statement::{

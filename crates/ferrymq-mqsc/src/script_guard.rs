@@ -116,6 +116,25 @@ fn is_change(statement: &Statement) -> bool {
         )
 }
 
+/// Whether a command cannot be part of a plan, although later definitions may depend on it.
+#[must_use]
+pub const fn runs_alone(statement: &Statement) -> bool {
+    matches!(
+        statement,
+        Statement::Delete { purge: true, .. }
+            | Statement::MoveQueue { .. }
+            | Statement::ClearQueue { .. }
+            | Statement::ClearTopic { .. }
+            | Statement::StopChannel { .. }
+            | Statement::ResetChannel { .. }
+            | Statement::ResolveChannel { .. }
+            | Statement::StopConnection { .. }
+            | Statement::StopListener { .. }
+            | Statement::Suspension { .. }
+            | Statement::RemoveFromCluster { .. }
+    )
+}
+
 /// The queue whose messages a command discards.
 #[must_use]
 pub fn purged_queue(statement: &Statement) -> Option<QueueName> {

@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_mqsc::{Statement, parse};
-use ferrymq_objects::{AttributeValue, Attributes, ObjectClass, Queue, QueueManager};
-use ferrymq_types::{ChannelName, QueueName};
+use ferrymq_mqsc::{Change, Definition, Rehearsal, Statement, export, parse, plan};
+use ferrymq_objects::{Action, QueueManager};
+use ferrymq_types::ChannelName;
 
 use crate::queue_managers::LocalQueueManager;
 
 /// The attributes that decide which channel sends a message.
 const ROUTING: &[&str] = &[
-    "CLUSNL", "CLUSTER", "DEFXMITQ", "RQMNAME", "TARGET", "TRIGDATA", "XMITQ",
+    "CLUSNL", "CLUSTER", "DEFXMITQ", "DEST", "DESTQMGR", "RQMNAME", "TARGET", "TRIGDATA", "XMITQ",
 ];
 
 /// Takes the remaining commands with their positions, and the channels that earlier ones have `stopped`.
@@ -29,12 +29,10 @@ pub(super) fn still_to_run<'a>(
             .get(&ChannelName::new(name).ok()?)
     };
     let (mut starts, mut stops, mut changed) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-    let mut reroutes = false;
+    let mut skipped = Vec::new();
     for (position, command) in rest {
         let statement = parse(command);
-        if let (Some(objects), Ok(statement)) = (&objects, &statement) {
-            reroutes |= changes_route(objects, statement);
-        }
+        skipped.extend(statement.iter().filter_map(Statement::action));
         match statement {
             Ok(Statement::StartChannel { name, .. }) => {
                 stops.remove(&name);
@@ -74,57 +72,44 @@ pub(super) fn still_to_run<'a>(
             || (!changed.contains_key(name.as_str())
                 && local.is_some_and(|it| !it.channels.is_stopped(name)))
     });
-    reroutes |= starts.len() < wanted;
-    // The skipped commands may have given it a successor, or given a sender's messages another route.
+    let reroutes = starts.len() < wanted
+        || (!stops.is_empty() && objects.as_ref().is_none_or(|it| changes_route(it, skipped)));
     stops.retain(|name, _| {
         channel(name.as_str()).is_some_and(|it| {
-            !changed
+            let has_successor = changed
                 .iter()
-                .any(|(other, kind)| other != name.as_str() && *kind == it.kind())
-                && !(reroutes && matches!(it.type_word(), "SDR" | "SVR" | "CLUSSDR" | "CLUSRCVR"))
+                .any(|(other, kind)| other != name.as_str() && *kind == it.kind());
+            let strands =
+                reroutes && matches!(it.type_word(), "SDR" | "SVR" | "CLUSSDR" | "CLUSRCVR");
+            !(has_successor || strands)
         })
     });
     starts.into_values().chain(stops.into_values()).collect()
 }
 
-fn changes_route(objects: &QueueManager, statement: &Statement) -> bool {
-    let queue = |name: &str| objects.queues.get(&QueueName::new(name).ok()?);
-    let differs = |new: &Attributes, old: &dyn Fn(&str) -> Option<AttributeValue>| {
-        new.iter().any(|(keyword, it)| {
-            ROUTING.contains(&keyword)
-                && old(keyword).unwrap_or_else(|| AttributeValue::text("")) != *it
-        })
+fn changes_route(objects: &QueueManager, actions: Vec<Action>) -> bool {
+    let Ok(before) = Rehearsal::of_export(&export(objects)) else {
+        return true;
     };
-    match statement {
-        Statement::Define {
-            kind,
-            name,
-            attributes,
-            ..
-        }
-        | Statement::Alter {
-            kind,
-            name,
-            attributes,
-            ..
-        } => differs(attributes, &|keyword| {
-            if kind.is_channel() {
-                objects
-                    .channels
-                    .get(&ChannelName::new(name).ok()?)?
-                    .setting(keyword)
-            } else {
-                queue(name)?.setting(keyword)
-            }
-        }),
-        Statement::AlterQueueManager { attributes, .. } => differs(attributes, &|keyword| {
-            objects.attributes.settings().get(keyword).cloned()
-        }),
-        // A local queue or a cluster queue may take its place.
-        Statement::Delete { kind, name, .. } => {
-            kind.class() == ObjectClass::Queue
-                && matches!(queue(name), Some(Queue::Alias(_) | Queue::Remote(_)))
-        }
-        _ => false,
+    let mut after = before.clone();
+    for action in actions {
+        drop(after.apply(action));
     }
+    let has = |definition: &Definition, keywords: &[&str]| {
+        keywords
+            .iter()
+            .filter_map(|it| definition.attributes.get(it)?.as_str())
+            .any(|it| !it.trim().is_empty())
+    };
+    plan(before.queue_manager(), after.queue_manager(), |_| true)
+        .iter()
+        .any(|change| match change {
+            Change::Alter { from, to } => ROUTING
+                .iter()
+                .any(|it| from.attributes.get(it) != to.attributes.get(it)),
+            // A new name for a queue redirects no existing traffic.
+            Change::Add(new) => has(new, ROUTING) && !has(new, &["DEST", "RNAME", "TARGET"]),
+            // Another queue may take the place of an alias or a remote queue.
+            Change::Remove(old) => has(old, &["DEST", "RQMNAME", "TARGET"]),
+        })
 }

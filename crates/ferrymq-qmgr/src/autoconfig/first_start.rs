@@ -110,7 +110,6 @@ pub(super) async fn run(
                         "the uniform cluster has other members, so this repeated first start skips its shared definitions; find missing ones with `ferrymq config diff` on its scripts"
                     );
                 }
-                unfinished.remove()?;
                 steps.retain(|step| step.action().is_some_and(|it| is_for_this_member(&it)));
             }
             check_confirmed(server, name, &steps)?;

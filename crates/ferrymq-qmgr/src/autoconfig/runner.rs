@@ -263,7 +263,7 @@ impl<'a> Runner<'a> {
             };
         }
         let left_open = result.forecast.left_open.map(|it| {
-            format!("they were changed after an unfinished run, and now end while {it}. Restore them, revoke that access in them, {last_resort}")
+            format!("an unfinished run has left access that this run would not revoke: {it}. Restore the scripts, revoke that access in them or on another uniform member, {last_resort}")
         });
         // A first start serves nobody until it has succeeded, and its stages report their own refusals.
         if self.scripts == Scripts::FirstStart {
@@ -287,7 +287,7 @@ impl<'a> Runner<'a> {
             && let Err(cause) = self.unfinished.save(&self.written)
         {
             return Ok(Some(Ending::Cancelled(format!(
-                "they grant access before they restrict it, and their progress cannot be saved ({cause}). Correct that"
+                "they grant access before they restrict it, and their progress cannot be saved ({cause}). Check the disk and its free space"
             ))));
         }
         Ok(None)

@@ -9,7 +9,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_engine::Failure;
-use ferrymq_mqsc::{Answer, Restrictions, Statement, is_interruption, parse, without_secrets};
+use ferrymq_mqsc::{
+    Answer, Restrictions, Statement, is_interruption, parse, runs_alone, without_secrets,
+};
 use ferrymq_objects::{DeleteKind, KeptKind, KeptName, ObjectClass, ObjectKind, RETAINED_QUEUE};
 use ferrymq_types::{QueueName, ReasonCode, mqrccf};
 use futures::FutureExt as _;
@@ -297,17 +299,7 @@ impl Executor<'_> {
             }
         };
         Ok(match statement {
-            Statement::Delete { purge: true, .. }
-            | Statement::MoveQueue { .. }
-            | Statement::ClearQueue { .. }
-            | Statement::ClearTopic { .. }
-            | Statement::StopChannel { .. }
-            | Statement::ResetChannel { .. }
-            | Statement::ResolveChannel { .. }
-            | Statement::StopConnection { .. }
-            | Statement::StopListener { .. }
-            | Statement::Suspension { .. }
-            | Statement::RemoveFromCluster { .. } => Order::Alone,
+            _ if runs_alone(&statement) => Order::Alone,
             Statement::Alter { name, .. } if name == RETAINED_QUEUE => Order::InPlan,
             Statement::Alter {
                 kind: ObjectKind::LocalQueue,
@@ -353,17 +345,7 @@ impl Executor<'_> {
             | Statement::ChangeAuthorities { .. }
             | Statement::SetChannelRule { .. }
             | Statement::NotSupported { .. } => Order::InPlan,
-            Statement::Display(_)
-            | Statement::DisplayAuthorities(_)
-            | Statement::DisplayRights(_)
-            | Statement::CheckChannel { .. }
-            | Statement::StartListener { .. }
-            | Statement::StartChannel { .. }
-            | Statement::PingChannel { .. }
-            | Statement::PingQueueManager
-            | Statement::RefreshSecurity
-            | Statement::RefreshCluster
-            | Statement::End => Order::AfterPlan,
+            _ => Order::AfterPlan,
         })
     }
 }

@@ -349,6 +349,10 @@ async fn regression_a_cancelled_script_stops_a_sender_unless_it_would_have_chang
         "DEFINE CHANNEL(OUT) CHLTYPE(SDR) CONNAME('localhost(1)') XMITQ(X) REPLACE",
     ];
     assert_eq!(run(&rig, &route).await, [0; 0]);
+    assert_eq!(
+        run(&rig, &["DEFINE SUB(S) TOPICSTR('s') DEST(R)"]).await,
+        [0; 0]
+    );
     for (change, stops) in [
         ("ALTER QREMOTE(R) XMITQ(Y)", false),
         ("ALTER QALIAS(A) TARGQ(Q)", false),
@@ -356,7 +360,9 @@ async fn regression_a_cancelled_script_stops_a_sender_unless_it_would_have_chang
         ("ALTER QMGR DEFXMITQ(Y)", false),
         ("DELETE QREMOTE(R)", false),
         ("DEFINE CHANNEL(OTHER) CHLTYPE(SVR) XMITQ(X)", false),
-        ("DEFINE QLOCAL(NEW) CLUSTER(' ')", true),
+        ("DEFINE QREMOTE(R) RNAME(R) RQMNAME(FAR) REPLACE", false),
+        ("ALTER SUB(S) DEST(Q)", false),
+        ("DEFINE QALIAS(NEW) TARGET(Q)", true),
     ] {
         let rest = [
             "STOP CHANNEL(OUT)",
