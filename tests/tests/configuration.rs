@@ -101,6 +101,104 @@ fn an_import_may_delete_a_queue_and_its_records_after_a_move() {
     assert_has(&dev.check(&["get", "NEW"], 0).0, "kept");
 }
 
+#[test]
+fn regression_an_import_leaves_no_access_after_a_failed_move_in_any_order() {
+    let home = Home::new();
+    let dev = Dev::start(&home);
+    let record =
+        |profile, group| format!("AUTHREC PROFILE('{profile}') OBJTYPE(QUEUE) GROUP('{group}')");
+    let closed = format!(
+        "DEFINE QLOCAL(OLD);DEFINE QLOCAL(PAY);ALTER QMGR AUTHREC(ENABLED);SET {} AUTHADD(GET);SET {} AUTHADD(NONE)",
+        record("**", "g"),
+        record("OLD", "g")
+    );
+    dev.check(&["mqsc", "-e", &closed], 0);
+    dev.check(&["put", "OLD", "kept"], 0);
+    let before = dev.check(&["config", "export"], 0).0;
+    for (removal, grant) in (0..3).flat_map(|it| std::iter::repeat(it).zip(0..4)) {
+        let mut script = vec![
+            "MOVE QLOCAL(OLD) TOQLOCAL(NONE)".to_owned(),
+            "DELETE QLOCAL(OLD) PURGE".to_owned(),
+        ];
+        script.insert(removal, format!("DELETE {}", record("OLD", "g")));
+        script.insert(grant, format!("SET {} AUTHADD(GET)", record("**", "h")));
+        script.push(format!("SET {} AUTHADD(NONE)", record("PAY", "h")));
+        let file = home.file("a.mqsc", script.join("\n"));
+        let (out, error) = dev.check(&["config", "import", "--from", "ibm", &file], 10);
+        let is_foreseen = removal < 2 || grant < 2;
+        assert_has(
+            &error,
+            if is_foreseen {
+                "nothing is imported"
+            } else {
+                "the rest of the import is cancelled"
+            },
+        );
+        assert_eq!(dev.check(&["config", "export"], 0).0, before, "{out}");
+    }
+    assert_has(&dev.check(&["get", "OLD"], 0).0, "kept");
+}
+
+#[test]
+fn regression_an_import_applies_a_grant_with_its_restriction_or_not_at_all() {
+    let home = Home::new();
+    let dev = Dev::start(&home);
+    let earlier = "DEFINE QLOCAL(OLD);DEFINE QLOCAL(FULL);SET AUTHREC PROFILE(OLD) OBJTYPE(QUEUE) GROUP('g') AUTHADD(NONE);\
+        DEFINE CHANNEL(UP) CHLTYPE(SVRCONN);DEFINE CHANNEL(DOWN) CHLTYPE(SVRCONN);STOP CHANNEL(DOWN)";
+    dev.check(&["mqsc", "-e", earlier], 0);
+    for queue in ["OLD", "FULL"] {
+        dev.check(&["put", queue, "kept"], 0);
+    }
+    let script = "STOP CHANNEL(UP)
+        STOP CHANNEL(DOWN) IGNSTATE(YES)
+        MOVE QLOCAL(OLD) TOQLOCAL(FULL)
+        DEFINE CHANNEL(SHOP) CHLTYPE(SVRCONN)
+        DELETE AUTHREC PROFILE(OLD) OBJTYPE(QUEUE) GROUP('g')
+        DELETE QLOCAL(OLD)
+        DELETE QLOCAL(FULL)
+        REFRESH SECURITY
+        SET CHLAUTH(SHOP) TYPE(BLOCKUSER) USERLIST('eve')
+        START CHANNEL(UP)
+        START CHANNEL(DOWN)
+        STOP CHANNEL(SHOP)
+        ALTER CHANNEL(SHOP) CHLTYPE(SVRCONN) DESCR('last')";
+    let import = |script: &str| {
+        dev.check(
+            &[
+                "config",
+                "import",
+                "--from",
+                "ibm",
+                &home.file("a.mqsc", script),
+            ],
+            10,
+        )
+        .0
+    };
+    let export = || dev.check(&["config", "export"], 0).0;
+    let before = export();
+    assert_has(&import(script), "3 accepted");
+    assert_eq!(export(), before);
+    let (status, _) = dev.check(
+        &["mqsc", "-e", "DISPLAY CHSTATUS(*) WHERE(STATUS EQ STOPPED)"],
+        0,
+    );
+    assert_eq!(
+        ["(UP)", "(DOWN)"].map(|it| status.contains(it)),
+        [false, true],
+        "{status}"
+    );
+
+    // Only the deletion of FULL still fails, which restricts nobody.
+    assert_has(
+        &import(&script.replace("TOQLOCAL(FULL)", "TOQLOCAL(FULL) TYPE(ADD)")),
+        "12 accepted",
+    );
+    for expected in ["USERLIST('eve')", "DESCR('last')"] {
+        assert_has(&export(), expected);
+    }
+}
+
 /// The configuration as it is, and as an article prints it.
 #[test]
 fn a_configuration_of_activemq_becomes_policies() {

@@ -235,6 +235,46 @@ END
 }
 
 #[test]
+fn regression_before_an_upgrade_is_confirmed_an_import_needs_its_restrictions_first() {
+    let data = repository("tests/fixtures/release-47023ef/node.tar.gz");
+    let script = r#"
+        : >start.mqsc; serve
+        echo 'DEFINE CHANNEL(SHOP) CHLTYPE(SVRCONN)' >open
+        echo "SET CHLAUTH(SHOP) TYPE(BLOCKUSER) USERLIST('eve')" >>open
+        ferrymq config import --from ibm open && exit 1
+        tac open >closed
+        ferrymq config import --from ibm closed
+    "#;
+    let script = format!("tar xzf '{}'{NODE}{script}", data.display());
+    assert_has(
+        &shell::run(&Home::new(), &script),
+        "meanwhile channel SHOP lacks its final restrictions",
+    );
+}
+
+#[test]
+fn regression_a_repeated_first_start_skips_no_shared_restriction() {
+    let script = r#"
+        sed -i 's/mqsc = ."start.mqsc"./first_start = ["d"]/' node.toml
+        mkdir -p d/QM2
+        echo "ALTER QMGR UNICLUS(ALL)" | cat - split >d/QM2/a.mqsc
+        sed -i 's/"QM1"/&, "QM2"/' node.toml
+        FERRYMQ_CRASH_AT=move.after_page serve && exit 1
+        echo "ALTER QMGR UNICLUS(ALL)" >join.mqsc
+        sed -i 's/first_start/mqsc = ["join.mqsc"], &/' node.toml
+        serve && exit 1
+        cat log
+        # QM1 runs it first.
+        tail -1 split >>join.mqsc
+        records 2
+    "#;
+    assert_has(
+        &shell::run(&Home::new(), &format!("{NODE}{SPLIT}{script}")),
+        "would not revoke: GROUP(apps) has GET on QUEUE(PAY)",
+    );
+}
+
+#[test]
 fn before_an_upgrade_is_confirmed_only_a_script_that_changes_something_runs() {
     let data = repository("tests/fixtures/release-47023ef/node.tar.gz");
     let script = r#"

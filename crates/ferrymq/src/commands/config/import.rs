@@ -1,21 +1,24 @@
 //! `ferrymq config import`: what other products were told, run here, with a word for each line.
 
+mod execution;
 mod restrictions;
+mod stages;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use ferrymq_conversion::text_file::Syntax;
 use ferrymq_mqsc::{
-    Product, Rehearsal, Statement, Translated, Verdict, newly_exposed, read_script, translate,
+    Product, Rehearsal, Restrictions, Statement, Translated, Verdict, newly_exposed, read_script,
+    translate,
 };
 use serde::Serialize;
 
-use super::runner::Runner;
 use super::{LineDocument, read_text, rehearsal};
 use crate::cli::Origin;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
+use execution::Execution;
 
 #[derive(Debug, Serialize)]
 struct ImportDocument {
@@ -25,7 +28,7 @@ struct ImportDocument {
     unsupported: usize,
     wrong: usize,
     dry_run: bool,
-    /// A restriction fails, so no command runs.
+    /// Valid commands were left out, because they could expose messages.
     cancelled: bool,
 }
 
@@ -68,64 +71,60 @@ pub(super) async fn run(
         definitions = found;
         target = Some((connected, version));
     }
-    let mut missed = BTreeMap::new();
-    if matches!(from, Origin::Ibm) {
-        let connected = target.as_ref().map(|(connected, _)| connected);
-        missed = Box::pin(restrictions::missed(
-            invocation,
-            connected,
-            &definitions,
-            &read_script(&text),
-        ))
-        .await?;
-        target.take_if(|_| !missed.is_empty());
-    }
+    let script = match from {
+        Origin::Ibm => read_script(&text),
+        Origin::Activemq | Origin::Artemis => Vec::new(),
+    };
+    let texts = Vec::from_iter(script.iter().map(|it| it.text.clone()));
+    let restrictions = Restrictions::new(&texts);
+    let connected = target
+        .as_ref()
+        .map(|(connected, _)| connected)
+        .filter(|_| !script.is_empty());
+    let missed = Box::pin(restrictions::missed(
+        invocation,
+        connected,
+        &definitions,
+        &script,
+        &restrictions,
+    ))
+    .await?;
+    target.take_if(|_| !missed.is_empty());
     let original = definitions.clone();
-    let is_text = invocation.output.is_text();
-    let (mut lines, mut statements) = (Vec::new(), VecDeque::new());
-    for step in steps(from, &text, &definitions)? {
-        let before = statements.len();
-        let line = match step {
-            Translated::Command { command, remarks } => {
-                let mut judgement = definitions.judge(&command);
-                if let Some(answer) = missed.get(&lines.len()) {
-                    if !answer.is_empty() {
-                        (judgement.verdict, judgement.remarks) = (Verdict::Wrong, answer.clone());
-                    }
-                    judgement.remarks.insert(0, "it controls access".to_owned());
-                }
-                if let (Ok(statement), Verdict::Accepted | Verdict::Ignored) =
-                    (&command.statement, judgement.verdict)
-                    && !matches!(statement, Statement::NotSupported { .. })
-                {
-                    statements.push_back(statement.clone());
-                }
-                if judgement.verdict != Verdict::Wrong {
-                    judgement.remarks.extend(remarks);
-                }
-                // What was written by hand is known by its beginning; what was made here is told whole.
-                let text = match from {
-                    Origin::Ibm => command.summary(),
-                    Origin::Activemq | Origin::Artemis => command.text,
-                };
-                LineDocument::new(judgement, text)
+    let steps = steps(from, &text, &definitions)?;
+    let (mut lines, statements) = judge(from, steps, &mut definitions, &missed);
+    let mut cancellation = (!missed.is_empty()).then_some(
+        "nothing is imported while a command that controls access fails; correct or remove it",
+    );
+    let mut execution = None;
+    if let Some(target) = target {
+        match stages::atomic_stages(&original, &definitions, &statements) {
+            Ok(stages) => {
+                execution = Some(Execution::new(
+                    target,
+                    &original,
+                    &statements,
+                    &restrictions,
+                    stages,
+                ))
             }
-            Translated::Left { part, judgement } => LineDocument::new(judgement, part),
-        };
-        lines.push((line, statements.len() > before));
+            Err((position, why)) => {
+                if let Some(line) = lines.get_mut(position) {
+                    refuse(line, why);
+                }
+                cancellation = Some(
+                    "nothing is imported, because the order of the commands could expose messages",
+                );
+            }
+        }
     }
-    let mut runner = target.map(|(connected, version)| Runner::new(connected, version, statements));
-    for (line, runs) in &mut lines {
-        if let (Some(runner), false) = (&mut runner, *runs) {
-            runner.skip(&line.command);
-        }
-        if let (Some(runner), true) = (&mut runner, *runs)
-            && let Some(why) = runner.next_refusal(invocation).await?
+    for (position, line) in lines.iter_mut().enumerate() {
+        if let Some(execution) = &mut execution
+            && let Some(why) = execution.run(invocation, position, &line.command).await?
         {
-            line.verdict = Verdict::Wrong.word();
-            line.remarks = vec![why];
+            refuse(line, why);
         }
-        if is_text {
+        if invocation.output.is_text() {
             let (differences, others): (Vec<_>, _) = std::mem::take(&mut line.remarks)
                 .into_iter()
                 .partition(|remark| remark.starts_with("differs in "));
@@ -139,17 +138,57 @@ pub(super) async fn run(
     for exposure in newly_exposed(original.queue_manager(), definitions.queue_manager()) {
         invocation.output.remark(&format!("warning: {exposure}"));
     }
-    if !missed.is_empty() {
-        invocation.output.remark(
-            "nothing is imported while a command that controls access fails; correct or remove it",
+    if execution.is_some_and(|it| it.is_cancelled()) {
+        cancellation = Some(
+            "the rest of the import is cancelled, because it could expose messages; correct the refusal above, and import the commands that have not run",
         );
     }
-    finish(
-        invocation,
-        lines.into_iter().map(|(line, _)| line).collect(),
-        dry_run,
-        !missed.is_empty(),
-    )
+    if let Some(remark) = cancellation {
+        invocation.output.remark(remark);
+    }
+    finish(invocation, lines, dry_run, cancellation.is_some())
+}
+
+fn refuse(line: &mut LineDocument, why: String) {
+    (line.verdict, line.remarks) = (Verdict::Wrong.word(), vec![why]);
+}
+
+/// Applies the steps to `definitions`. Returns the report of each, and its command if that is to run.
+fn judge(
+    from: Origin,
+    steps: Vec<Translated>,
+    definitions: &mut Rehearsal,
+    missed: &BTreeMap<usize, Vec<String>>,
+) -> (Vec<LineDocument>, Vec<Option<Statement>>) {
+    let judged = steps
+        .into_iter()
+        .enumerate()
+        .map(|(position, step)| match step {
+            Translated::Command { command, remarks } => {
+                let mut judgement = definitions.judge(&command);
+                if let Some(answer) = missed.get(&position) {
+                    if !answer.is_empty() {
+                        (judgement.verdict, judgement.remarks) = (Verdict::Wrong, answer.clone());
+                    }
+                    judgement.remarks.insert(0, "it controls access".to_owned());
+                }
+                if judgement.verdict != Verdict::Wrong {
+                    judgement.remarks.extend(remarks);
+                }
+                // The user has not seen a generated command, so it is shown in full.
+                let text = match from {
+                    Origin::Ibm => command.summary(),
+                    Origin::Activemq | Origin::Artemis => command.text,
+                };
+                let statement = command.statement.ok().filter(|it| {
+                    matches!(judgement.verdict, Verdict::Accepted | Verdict::Ignored)
+                        && !matches!(it, Statement::NotSupported { .. })
+                });
+                (LineDocument::new(judgement, text), statement)
+            }
+            Translated::Left { part, judgement } => (LineDocument::new(judgement, part), None),
+        });
+    judged.unzip()
 }
 
 fn finish(

@@ -1,15 +1,17 @@
 //! Runs the commands of a plan or an import in order, many in one request where that is safe.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use ferrymq_client::admin_wire::RunMqscResponse;
 use ferrymq_client::{COMMANDS_TOGETHER_MAX, ClientError};
 use ferrymq_mqsc::{ScriptGuard, Statement};
 use ferrymq_objects::{Action, DefinitionKey};
-use ferrymq_types::ReasonCode;
+use ferrymq_types::{ChannelName, ReasonCode};
 
+use super::apply::client_for_plan;
+use super::exported;
 use crate::commands::seen::Seen;
-use crate::commands::sugar::succeeded;
+use crate::commands::sugar::{attribute, succeeded};
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation};
 
@@ -76,14 +78,81 @@ impl Runner {
     pub(super) async fn next_refusal(
         &mut self,
         invocation: &Invocation,
-    ) -> Result<Option<String>, Failure> {
+    ) -> Result<Option<(ReasonCode, String)>, Failure> {
         let next = self.pending.front().filter(|_| self.answers.is_empty());
         if let Some(refusal) = next.and_then(|it| self.guard.refusal(&it.to_string())) {
             self.pending.pop_front();
-            return Ok(Some(refusal.lines.join(" ")));
+            return Ok(Some((refusal.reason, refusal.lines.join(" "))));
         }
         let answer = self.next_answer(invocation).await?;
-        Ok((!succeeded(&answer)).then(|| answer.lines.join(" ")))
+        Ok((!succeeded(&answer)).then(|| (ReasonCode::new(answer.reason), answer.lines.join(" "))))
+    }
+
+    /// Applies all of `statements`, which are not among the pending ones, or returns the refusals by index. `None` if the cluster takes no plans.
+    pub(super) async fn run_as_plan(
+        &mut self,
+        invocation: &Invocation,
+        statements: &[&Statement],
+    ) -> Result<Option<BTreeMap<usize, (ReasonCode, String)>>, Failure> {
+        let commands = Vec::from_iter(statements.iter().map(ToString::to_string));
+        if let Some(it) = commands.first().and_then(|it| self.guard.refusal(it)) {
+            return Ok(Some(
+                (0..commands.len())
+                    .map(|index| (index, (it.reason, it.lines.join(" "))))
+                    .collect(),
+            ));
+        }
+        let seen = statements
+            .iter()
+            .filter_map(|it| self.seen.before(it))
+            .max();
+        let client = client_for_plan(invocation, &self.connected, commands.len());
+        let Some(report) = client
+            .admin()
+            .apply_plan(&self.connected.queue_manager(), commands, seen)
+            .await?
+        else {
+            return Ok(None);
+        };
+        show_warnings(invocation, &report.remarks);
+        if report.refusals.is_empty() && !self.pending.is_empty() {
+            // Later commands may overwrite these.
+            let answer = RunMqscResponse {
+                seen: exported(&self.connected).await?.1,
+                ..RunMqscResponse::default()
+            };
+            for statement in statements {
+                self.seen.note(statement, &answer);
+            }
+        }
+        let refusals = report.refusals.into_iter();
+        Ok(Some(
+            refusals
+                .map(|(index, it)| (index, (ReasonCode::new(it.reason), it.lines.join(" "))))
+                .collect(),
+        ))
+    }
+
+    pub(super) async fn is_stopped(
+        &self,
+        invocation: &Invocation,
+        channel: &ChannelName,
+    ) -> Result<bool, Failure> {
+        let client = invocation.client_for_one(&self.connected);
+        let command = format!("DISPLAY CHSTATUS('{channel}')");
+        let answer = client
+            .admin()
+            .run_mqsc(&self.connected.queue_manager(), &command)
+            .await?;
+        Ok(answer
+            .objects
+            .iter()
+            .any(|it| attribute(it, "STATUS") == Some("STOPPED")))
+    }
+
+    /// Whether the next command has already run, in one request with the previous one.
+    pub(super) fn is_ahead(&self) -> bool {
+        !self.answers.is_empty()
     }
 
     /// Takes an invalid command of the script, at its turn.
@@ -110,11 +179,7 @@ impl Runner {
             .answers
             .pop_front()
             .ok_or(ClientError::UnexpectedAnswer)?;
-        let is_about_messages =
-            |line: &&String| line.starts_with("FMQ8304W") || line.starts_with("FMQ8314W");
-        for warning in answer.lines.iter().filter(is_about_messages) {
-            invocation.output.remark(warning);
-        }
+        show_warnings(invocation, &answer.lines);
         Ok(answer)
     }
 
@@ -164,5 +229,17 @@ impl Runner {
             batch.push((statement, command));
         }
         batch
+    }
+}
+
+/// Those that are about messages.
+fn show_warnings(invocation: &Invocation, lines: &[String]) {
+    for line in lines {
+        if ["FMQ8304W", "FMQ8307W", "FMQ8314W"]
+            .iter()
+            .any(|id| line.starts_with(id))
+        {
+            invocation.output.remark(line);
+        }
     }
 }

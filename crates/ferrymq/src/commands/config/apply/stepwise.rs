@@ -137,7 +137,10 @@ async fn undo(
                 ))
             } else {
                 runner.continue_with([statement].into());
-                runner.next_refusal(invocation).await
+                runner
+                    .next_refusal(invocation)
+                    .await
+                    .map(|it| it.map(|(_, why)| why))
             };
             if let Some(why) = refusal.unwrap_or_else(|failure| Some(failure.sentence())) {
                 let subject = inverse.definition().title();

@@ -3,26 +3,26 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_mqsc::{Answer, Rehearsal, Restrictions, ScriptCommand, Statement, emptied_queue};
+use ferrymq_objects::Command;
 use ferrymq_types::{QueueName, ReasonCode, mqrccf};
 
 use crate::commands::config::apply::client_for_plan;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation};
 
-/// Returns their positions, each with the node's answer if it gave one.
+/// Returns their positions, each with the cause unless the rehearsal finds that too.
 pub(super) async fn missed(
     invocation: &Invocation,
     connected: Option<&Connected>,
     before: &Rehearsal,
     script: &[ScriptCommand],
+    restrictions: &Restrictions<'_>,
 ) -> Result<BTreeMap<usize, Vec<String>>, Failure> {
     let mut refusals = match connected {
         Some(connected) => refusals_of_node(invocation, connected, script).await?,
         None => BTreeMap::new(),
     };
-    let texts = Vec::from_iter(script.iter().map(|it| it.text.clone()));
-    let (restrictions, mut definitions, mut missed) =
-        (Restrictions::new(&texts), before.clone(), BTreeMap::new());
+    let (mut definitions, mut missed) = (before.clone(), BTreeMap::new());
     for (position, command) in script.iter().enumerate() {
         let (reason, answer) = refusals
             .remove(&position)
@@ -50,13 +50,14 @@ fn rehearse(definitions: &mut Rehearsal, command: &ScriptCommand) -> ReasonCode 
     }
 }
 
-/// The node checks the definitions as a plan. One of release 0.2.0 finds nothing.
+/// The node checks the definitions as a plan. One of release 0.2.0 cannot, but is known to refuse the commands of later releases.
 async fn refusals_of_node(
     invocation: &Invocation,
     connected: &Connected,
     script: &[ScriptCommand],
 ) -> Result<BTreeMap<usize, (ReasonCode, Vec<String>)>, Failure> {
     let (mut steps, mut plan, mut emptied) = (Vec::new(), Vec::new(), BTreeSet::new());
+    let mut too_new = BTreeMap::new();
     for (position, command) in script.iter().enumerate() {
         let Ok(mut statement) = command.statement.clone() else {
             continue;
@@ -69,7 +70,13 @@ async fn refusals_of_node(
                 QueueName::new(name).is_ok_and(|it| emptied.contains(&it)),
             );
         }
-        if statement.action().is_some() {
+        if let Some(action) = statement.action() {
+            if action.suited_to(Command::VERSION_OF_PLANS - 1).version()
+                >= Command::VERSION_OF_PLANS
+            {
+                let why = "The node's release does not support this command. Upgrade all nodes and run `ferrymq cluster upgrade --confirm`.";
+                too_new.insert(position, (ReasonCode::NODES_TOO_OLD, vec![why.to_owned()]));
+            }
             steps.push((position, is_emptied));
             plan.push(statement.to_string());
         }
@@ -82,6 +89,7 @@ async fn refusals_of_node(
     {
         // The size is checked last, and does not limit an import.
         Err(error) if error.reason() == ReasonCode::LIMIT_EXCEEDED => None,
+        Ok(None) => return Ok(too_new),
         result => result?,
     };
     let refusals = report

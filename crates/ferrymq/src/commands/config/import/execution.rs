@@ -1,0 +1,155 @@
+//! Runs the commands of an import, and cancels the rest if a restriction fails.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use ferrymq_mqsc::{Rehearsal, Restrictions, Statement};
+use ferrymq_types::{ChannelName, ReasonCode};
+
+use super::stages::Stage;
+use crate::commands::config::Runner;
+use crate::failure::Failure;
+use crate::invocation::{Connected, Invocation};
+
+const NOT_RUN: &str = "Not run, because the import is cancelled.";
+
+pub(super) struct Execution<'a> {
+    runner: Runner,
+    script: &'a [Option<Statement>],
+    restrictions: &'a Restrictions<'a>,
+    stages: VecDeque<Stage>,
+    /// With the commands that have succeeded.
+    reached: Rehearsal,
+    /// The refusal, if any, of each command of the current stage.
+    results: BTreeMap<usize, Option<String>>,
+    /// The channels that the import has stopped.
+    stopped: BTreeSet<ChannelName>,
+    is_cancelled: bool,
+}
+
+impl<'a> Execution<'a> {
+    /// `version` is that of `before`.
+    pub(super) fn new(
+        (connected, version): (Connected, u64),
+        before: &Rehearsal,
+        script: &'a [Option<Statement>],
+        restrictions: &'a Restrictions<'a>,
+        stages: Vec<Stage>,
+    ) -> Self {
+        let planned = BTreeSet::from_iter(stages.iter().flat_map(|it| &it.positions));
+        let others = script
+            .iter()
+            .enumerate()
+            .filter(|(position, _)| !planned.contains(position));
+        Self {
+            runner: Runner::new(
+                connected,
+                version,
+                others.filter_map(|(_, it)| it.clone()).collect(),
+            ),
+            script,
+            restrictions,
+            stages: stages.into(),
+            reached: before.clone(),
+            results: BTreeMap::new(),
+            stopped: BTreeSet::new(),
+            is_cancelled: false,
+        }
+    }
+
+    pub(super) const fn is_cancelled(&self) -> bool {
+        self.is_cancelled
+    }
+
+    /// Takes each command in turn. Returns why it was refused, if it is valid and was.
+    pub(super) async fn run(
+        &mut self,
+        invocation: &Invocation,
+        position: usize,
+        text: &str,
+    ) -> Result<Option<String>, Failure> {
+        let Some(Some(statement)) = self.script.get(position) else {
+            self.runner.skip(text);
+            return Ok(None);
+        };
+        if !self.is_cancelled
+            && let Some(stage) = self
+                .stages
+                .pop_front_if(|it| it.positions.first() == Some(&position))
+        {
+            Box::pin(self.run_stage(invocation, stage)).await?;
+        }
+        let refusal = match self.results.remove(&position) {
+            Some(result) => result,
+            None => Box::pin(self.run_single(invocation, statement)).await?,
+        };
+        if let Some(action) = statement.action().filter(|_| refusal.is_none()) {
+            drop(self.reached.apply(action));
+        }
+        Ok(refusal)
+    }
+
+    async fn run_single(
+        &mut self,
+        invocation: &Invocation,
+        statement: &Statement,
+    ) -> Result<Option<String>, Failure> {
+        let restarts =
+            matches!(statement, Statement::StartChannel { name, .. } if self.stopped.remove(name));
+        if self.is_cancelled && !self.runner.is_ahead() {
+            if !restarts {
+                return Ok(Some(NOT_RUN.to_owned()));
+            }
+            self.runner.continue_with([statement.clone()].into());
+        }
+        if let Statement::StopChannel { name, .. } = statement
+            && !self.runner.is_stopped(invocation, name).await?
+        {
+            self.stopped.insert(name.clone());
+        }
+        let (reason, why) = self.runner.next_refusal(invocation).await?.unzip();
+        self.is_cancelled |= reason.is_some_and(|it| self.is_missed(statement, it));
+        Ok(why)
+    }
+
+    /// Repeats the plan without its refused commands, unless one is a restriction.
+    async fn run_stage(&mut self, invocation: &Invocation, stage: Stage) -> Result<(), Failure> {
+        let script = self.script;
+        let mut rest = Vec::from_iter(
+            stage
+                .positions
+                .iter()
+                .filter_map(|it| Some((*it, script.get(*it)?.as_ref()?))),
+        );
+        while let Some(&(first, _)) = rest.first().filter(|_| !self.is_cancelled) {
+            let statements = Vec::from_iter(rest.iter().map(|(_, it)| *it));
+            let Some(mut refusals) = self.runner.run_as_plan(invocation, &statements).await? else {
+                self.results.insert(first, Some(format!(
+                    "This cluster makes changes one by one, and meanwhile {}. Start and upgrade all nodes, and run `ferrymq cluster upgrade --confirm`. If applications and channels are stopped, use `ferrymq mqsc -f` instead.",
+                    stage.exposure
+                )));
+                self.is_cancelled = true;
+                break;
+            };
+            if refusals.is_empty() {
+                self.results
+                    .extend(rest.iter().map(|(position, _)| (*position, None)));
+                break;
+            }
+            for (index, (position, statement)) in std::mem::take(&mut rest).into_iter().enumerate()
+            {
+                if let Some((reason, why)) = refusals.remove(&index) {
+                    self.is_cancelled |= self.is_missed(statement, reason);
+                    self.results.insert(position, Some(why));
+                } else {
+                    rest.push((position, statement));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn is_missed(&self, statement: &Statement, reason: ReasonCode) -> bool {
+        self.restrictions
+            .is_missed(self.reached.queue_manager(), &statement.to_string(), reason)
+    }
+}
