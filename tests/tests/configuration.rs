@@ -86,7 +86,10 @@ fn an_import_may_delete_a_queue_and_its_records_after_a_move() {
         &[
             "mqsc",
             "-e",
-            &format!("DEFINE QLOCAL(OLD);SET {record} AUTHADD(NONE)"),
+            &format!(
+                "DEFINE QLOCAL(OLD);SET {record} AUTHADD(NONE);SET {} AUTHADD(GET)",
+                record.replace("OLD", "'**'")
+            ),
         ],
         0,
     );
@@ -94,7 +97,7 @@ fn an_import_may_delete_a_queue_and_its_records_after_a_move() {
     for (first, status) in [("", 10), ("MOVE QLOCAL(OLD) TOQLOCAL(NEW)", 0)] {
         let script = home.file(
             "a.mqsc",
-            format!("DEFINE QLOCAL(NEW)\n{first}\nDELETE {record}\nDELETE QLOCAL(OLD)"),
+            format!("DEFINE QLOCAL(NEW) REPLACE\n{first}\nDELETE {record}\nDELETE QLOCAL(OLD)"),
         );
         dev.check(&["config", "import", "--from", "ibm", &script], status);
     }
@@ -115,26 +118,28 @@ fn regression_an_import_leaves_no_access_after_a_failed_move_in_any_order() {
     dev.check(&["mqsc", "-e", &closed], 0);
     dev.check(&["put", "OLD", "kept"], 0);
     let before = dev.check(&["config", "export"], 0).0;
-    for (removal, grant) in (0..3).flat_map(|it| std::iter::repeat(it).zip(0..4)) {
+    let import = |script: &[String]| {
+        let file = home.file("a.mqsc", script.join("\n"));
+        let (out, error) = dev.check(&["config", "import", "--from", "ibm", &file], 10);
+        assert_eq!(dev.check(&["config", "export"], 0).0, before, "{out}");
+        error
+    };
+    for removal in 0..3 {
         let mut script = vec![
             "MOVE QLOCAL(OLD) TOQLOCAL(NONE)".to_owned(),
             "DELETE QLOCAL(OLD) PURGE".to_owned(),
         ];
         script.insert(removal, format!("DELETE {}", record("OLD", "g")));
-        script.insert(grant, format!("SET {} AUTHADD(GET)", record("**", "h")));
+        // The commands after the failure still run.
+        script.insert(0, "ALTER QLOCAL(PAY) GET(DISABLED)".to_owned());
+        script.push("ALTER QLOCAL(PAY) GET(ENABLED)".to_owned());
+        assert!(!import(&script).contains("import"), "{script:?}");
         script.push(format!("SET {} AUTHADD(NONE)", record("PAY", "h")));
-        let file = home.file("a.mqsc", script.join("\n"));
-        let (out, error) = dev.check(&["config", "import", "--from", "ibm", &file], 10);
-        let is_foreseen = removal < 2 || grant < 2;
-        assert_has(
-            &error,
-            if is_foreseen {
-                "nothing is imported"
-            } else {
-                "the rest of the import is cancelled"
-            },
-        );
-        assert_eq!(dev.check(&["config", "export"], 0).0, before, "{out}");
+        for grant in 0..3 {
+            let mut script = script.clone();
+            script.insert(grant, format!("SET {} AUTHADD(GET)", record("**", "h")));
+            assert_has(&import(&script), "nothing is imported");
+        }
     }
     assert_has(&dev.check(&["get", "OLD"], 0).0, "kept");
 }
@@ -143,7 +148,8 @@ fn regression_an_import_leaves_no_access_after_a_failed_move_in_any_order() {
 fn regression_an_import_applies_a_grant_with_its_restriction_or_not_at_all() {
     let home = Home::new();
     let dev = Dev::start(&home);
-    let earlier = "DEFINE QLOCAL(OLD);DEFINE QLOCAL(FULL);SET AUTHREC PROFILE(OLD) OBJTYPE(QUEUE) GROUP('g') AUTHADD(NONE);\
+    let earlier = "DEFINE QLOCAL(OLD);DEFINE QLOCAL(FULL);SET AUTHREC PROFILE('O*') OBJTYPE(QUEUE) GROUP('g') AUTHADD(NONE);\
+        SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET);SET AUTHREC PROFILE(FULL) OBJTYPE(QUEUE) GROUP('g') AUTHADD(NONE);\
         DEFINE CHANNEL(UP) CHLTYPE(SVRCONN);DEFINE CHANNEL(DOWN) CHLTYPE(SVRCONN);STOP CHANNEL(DOWN)";
     dev.check(&["mqsc", "-e", earlier], 0);
     for queue in ["OLD", "FULL"] {
@@ -153,7 +159,7 @@ fn regression_an_import_applies_a_grant_with_its_restriction_or_not_at_all() {
         STOP CHANNEL(DOWN) IGNSTATE(YES)
         MOVE QLOCAL(OLD) TOQLOCAL(FULL)
         DEFINE CHANNEL(SHOP) CHLTYPE(SVRCONN)
-        DELETE AUTHREC PROFILE(OLD) OBJTYPE(QUEUE) GROUP('g')
+        DELETE AUTHREC PROFILE('O*') OBJTYPE(QUEUE) GROUP('g')
         DELETE QLOCAL(OLD)
         DELETE QLOCAL(FULL)
         REFRESH SECURITY

@@ -7,9 +7,9 @@ use ferrymq_authority::{
     rights,
 };
 use ferrymq_objects::{
-    AttributeValue, Authority, AuthorityObject, AuthorityProfile, ChannelRule, CheckClient,
-    ConnectionAuthentication, DefinitionKey, Enabled, Entity, KeptKind, ObjectClass, Queue,
-    QueueManager, UserSource,
+    Action, AttributeValue, Authority, AuthorityObject, AuthorityProfile, ChannelRule, CheckClient,
+    ConnectionAuthentication, DefinitionKey, Enabled, Entity, KeptKind, KeptName, ObjectClass,
+    Queue, QueueManager, UserSource,
 };
 use ferrymq_types::{ChannelName, Glob, QueueName};
 
@@ -23,13 +23,16 @@ pub(crate) const CHANNEL_LIMITS: &[&str] = &["SCYEXIT", "SSLCAUTH", "SSLCIPH", "
 pub(crate) const CHANNEL_IDENTITY: &[&str] = &["MCAUSER", "PUTAUT"];
 
 /// Follows the states of a script that take effect separately.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct InterimAccess<'a> {
     before: &'a QueueManager,
     after: &'a QueueManager,
     channels: Differences,
     objects: Differences,
-    filled: BTreeSet<QueueName>,
+    /// The queues that get other messages, each with the sources of its moves.
+    filled: BTreeMap<QueueName, BTreeSet<QueueName>>,
+    /// Those noted since the previous state.
+    unchecked: Vec<DefinitionKey>,
     /// The profiles with wildcards, of all states so far.
     generic: BTreeSet<AuthorityProfile>,
     /// Whether authority records decided in the previous state. The first record can change that for all objects.
@@ -37,7 +40,7 @@ pub struct InterimAccess<'a> {
 }
 
 /// The descriptions of what the current state opens more widely.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 struct Differences {
     than_before: BTreeSet<String>,
     than_after: BTreeSet<String>,
@@ -67,18 +70,59 @@ impl<'a> InterimAccess<'a> {
             after,
             channels: Differences::default(),
             objects: Differences::default(),
-            filled: BTreeSet::new(),
+            filled: BTreeMap::new(),
+            unchecked: Vec::new(),
             generic: BTreeSet::new(),
             records_decided: None,
         }
     }
 
     /// Notes that a queue gets the messages of another, which its earlier readers were not meant to see.
-    pub fn note_move(&mut self, target: QueueName) {
-        self.filled.insert(target);
+    pub fn note_move(&mut self, source: QueueName, target: QueueName) {
+        self.fill(target).insert(source);
     }
 
-    /// Takes the next state, and the definitions that have changed or got messages since the previous one.
+    /// Notes a definition, which may send future messages to another queue.
+    pub fn note_action(&mut self, action: &Action) {
+        let (Action::Define {
+            name, attributes, ..
+        }
+        | Action::Alter {
+            name, attributes, ..
+        }) = action
+        else {
+            return;
+        };
+        let before = self.before;
+        let old = |keyword| match keyword {
+            "DEST" => before
+                .kept
+                .get(&KeptName::new(KeptKind::Subscription, name).ok()?)?
+                .settings()
+                .get(keyword)
+                .cloned(),
+            _ => before
+                .queues
+                .get(&QueueName::new(name).ok()?)?
+                .setting(keyword),
+        };
+        for keyword in ["BOQNAME", "DEST", "TARGET", "XMITQ"] {
+            let new = attributes
+                .get(keyword)
+                .filter(|new| old(keyword).is_some_and(|old| old != **new));
+            if let Some(target) = new.and_then(|it| QueueName::new(it.as_str()?).ok()) {
+                self.fill(target);
+            }
+        }
+    }
+
+    fn fill(&mut self, target: QueueName) -> &mut BTreeSet<QueueName> {
+        self.unchecked
+            .push(DefinitionKey::object(ObjectClass::Queue, target.as_str()));
+        self.filled.entry(target).or_default()
+    }
+
+    /// Takes the next state, and the definitions that have changed since the previous one.
     ///
     /// # Errors
     /// What it may expose.
@@ -91,7 +135,8 @@ impl<'a> InterimAccess<'a> {
             &[DefinitionKey::QueueManager]
         };
         let (mut channels, mut objects) = (BTreeSet::new(), BTreeSet::new());
-        for key in BTreeSet::from_iter(changed) {
+        let filled = std::mem::take(&mut self.unchecked);
+        for key in BTreeSet::from_iter(changed.iter().chain(&filled)) {
             let concerned = self.concerned(state, key);
             channels.extend(concerned.0);
             objects.extend(concerned.1);
@@ -248,8 +293,7 @@ impl<'a> InterimAccess<'a> {
         let [existed, exists, remains] = states.map(|it| queue(it, object).is_some());
         let is_absent = !exists && (existed || remains);
         let trimmed = states.map(|it| self.with_records_of(it, object));
-        let is_filled =
-            queue(state, object).is_some_and(|it| self.filled.contains(&it.base().name));
+        let sources = queue(state, object).and_then(|it| self.filled.get(&it.base().name));
         let exact = AuthorityProfile::new(object.0, &object.1);
         let has_own_record = |all: &QueueManager, entity: &Entity| {
             exact
@@ -274,6 +318,9 @@ impl<'a> InterimAccess<'a> {
                 after.clone_from(&now);
             }
             than_before |= !now.is_subset(&before);
+            than_before |= sources.into_iter().flatten().any(|it| {
+                !now.is_subset(&allowed(self.before, entity, &(object.0, it.to_string())))
+            });
             than_after |= !now.is_subset(&after);
             // A record that closes a queue is needed until that is deleted.
             if exists
@@ -283,7 +330,7 @@ impl<'a> InterimAccess<'a> {
             {
                 after.clear();
             }
-            if (exists && !existed) || is_filled {
+            if (exists && !existed) || sources.is_some() {
                 before.clear();
             }
             if let Some(right) = now.difference(&after).find(|it| !before.contains(it)) {

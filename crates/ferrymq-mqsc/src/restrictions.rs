@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
 use ferrymq_objects::{
-    AuthorityChange, AuthorityProfile, ChannelRule, KeptKind, KeptName, ObjectKind, QueueManager,
-    RuleChange, UserSource,
+    AuthorityChange, AuthorityObject, AuthorityProfile, ChannelRule, DeleteKind, Entity, KeptKind,
+    KeptName, ObjectKind, Queue, QueueManager, RuleChange, UserSource,
 };
 use ferrymq_types::{ChannelName, Glob, QueueName, ReasonCode, mqrccf};
 
@@ -37,8 +37,10 @@ struct Summary {
     altered: BTreeSet<(String, String)>,
     /// Deleted, or defined with restrictions of their own.
     settled: BTreeSet<String>,
-    /// The profiles from which it removes records.
-    opened: Vec<(Glob, String)>,
+    /// The profiles from which it removes CHLAUTH records.
+    opened: Vec<String>,
+    /// The authority records that it removes.
+    removed: Vec<(AuthorityProfile, Vec<Entity>)>,
     /// The profiles in which it sets authority records.
     granted: BTreeSet<AuthorityProfile>,
 }
@@ -67,19 +69,16 @@ impl Summary {
             Ok(Statement::Delete { name, .. }) => self.settled.extend([name]),
             Ok(Statement::ChangeAuthorities {
                 profile,
+                entities,
                 change: AuthorityChange::Delete,
-                ..
-            }) => {
-                self.opened
-                    .push((Glob::Qualifiers, profile.as_str().to_owned()));
-            }
+            }) => self.removed.push((profile, entities)),
             Ok(Statement::ChangeAuthorities { profile, .. }) => self.granted.extend([profile]),
             Ok(Statement::SetChannelRule {
                 profile,
                 change: RuleChange::Remove | RuleChange::RemoveAll,
                 ..
             }) => {
-                self.opened.push((Glob::Asterisk, profile));
+                self.opened.push(profile);
             }
             Ok(_) | Err(_) => {}
         }
@@ -124,7 +123,7 @@ impl<'a> Restrictions<'a> {
         if !controls_access(command) || is_for_clients(&clauses) {
             return verb == "DELETE"
                 && !(is_unknown || is_other_kind)
-                && self.removes_records(&clauses, name);
+                && self.removes_records(objects, &clauses, name);
         }
         let summary = self.summary();
         let is_set_twice = summary.writes.get(name).is_some_and(|it| *it > 1);
@@ -191,18 +190,91 @@ impl<'a> Restrictions<'a> {
         }
     }
 
+    /// The positions of the `DELETE AUTHREC` commands that could open a queue which the script deletes. That deletion removes
+    /// the same records, so the commands can be left out, and the queue stays closed if its deletion fails.
+    #[must_use]
+    pub fn redundant_removals(&self, objects: &QueueManager) -> BTreeSet<usize> {
+        let (mut redundant, mut deleted) = (BTreeSet::new(), BTreeSet::new());
+        let mut earlier: BTreeMap<AuthorityProfile, Vec<usize>> = BTreeMap::new();
+        for (position, command) in self.commands.iter().enumerate() {
+            match parse(command) {
+                Ok(Statement::Delete {
+                    kind: DeleteKind::Kind(ObjectKind::LocalQueue),
+                    name,
+                    keep_authorities: false,
+                    ..
+                }) => {
+                    let queue = QueueName::new(&name)
+                        .ok()
+                        .and_then(|it| objects.queues.get(&it));
+                    if let (Some(Queue::Local(_)), Some(profile)) =
+                        (queue, AuthorityProfile::new(AuthorityObject::Queue, &name))
+                    {
+                        redundant.extend(earlier.remove(&profile).unwrap_or_default());
+                        deleted.insert(profile);
+                    }
+                }
+                Ok(Statement::ChangeAuthorities {
+                    profile,
+                    entities,
+                    change,
+                }) => {
+                    if change != AuthorityChange::Delete {
+                        earlier.remove(&profile);
+                        deleted.remove(&profile);
+                    } else if self.may_close(objects, &profile, &entities, profile.as_str()) {
+                        if deleted.contains(&profile) {
+                            redundant.insert(position);
+                        } else {
+                            earlier.entry(profile).or_default().push(position);
+                        }
+                    }
+                }
+                Ok(_) | Err(_) => {}
+            }
+        }
+        redundant
+    }
+
+    /// Whether records in `profile` may override others that grant access to the object `name`.
+    fn may_close(
+        &self,
+        objects: &QueueManager,
+        profile: &AuthorityProfile,
+        entities: &[Entity],
+        name: &str,
+    ) -> bool {
+        let adapted = QueueName::mq_form(name);
+        let covers = |it: &AuthorityProfile| {
+            it.object() == profile.object() && (it.covers(name) || it.covers(&adapted))
+        };
+        let stored = objects
+            .authorities
+            .iter()
+            .filter(|(_, records)| entities.iter().any(|it| records.contains_key(it)));
+        covers(profile)
+            && stored
+                .map(|(it, _)| it)
+                .chain(&self.summary().granted)
+                .any(|it| it != profile && covers(it))
+    }
+
     /// Whether an object whose deletion fails would stay without the records that close it.
-    fn removes_records(&self, deletion: &[Clause], name: &str) -> bool {
+    fn removes_records(&self, objects: &QueueManager, deletion: &[Clause], name: &str) -> bool {
         let is_channel = deletion
             .get(1)
             .is_some_and(|it| it.keyword.starts_with("CH"));
-        let of_kind = if is_channel {
-            Glob::Asterisk
-        } else {
-            Glob::Qualifiers
-        };
-        let mut opened = self.summary().opened.iter();
-        opened.any(|(glob, profile)| *glob == of_kind && glob.matches(profile, name))
+        let summary = self.summary();
+        if is_channel {
+            return summary
+                .opened
+                .iter()
+                .any(|it| Glob::Asterisk.matches(it, name));
+        }
+        summary
+            .removed
+            .iter()
+            .any(|(profile, entities)| self.may_close(objects, profile, entities, name))
     }
 
     fn summary(&self) -> &Summary {

@@ -241,14 +241,16 @@ fn regression_before_an_upgrade_is_confirmed_an_import_needs_its_restrictions_fi
         : >start.mqsc; serve
         echo 'DEFINE CHANNEL(SHOP) CHLTYPE(SVRCONN)' >open
         echo "SET CHLAUTH(SHOP) TYPE(BLOCKUSER) USERLIST('eve')" >>open
-        ferrymq config import --from ibm open && exit 1
+        echo 'DEFINE QLOCAL(FIRST); CLEAR QLOCAL(FIRST)' | cat - open >long
+        ferrymq config import --from ibm long && exit 1
+        [ $(ferrymq config export | grep -c "'FIRST'") = 0 ]
         tac open >closed
         ferrymq config import --from ibm closed
     "#;
     let script = format!("tar xzf '{}'{NODE}{script}", data.display());
     assert_has(
         &shell::run(&Home::new(), &script),
-        "meanwhile channel SHOP lacks its final restrictions",
+        "After this command, channel SHOP lacks its final restrictions",
     );
 }
 

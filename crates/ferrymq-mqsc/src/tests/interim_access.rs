@@ -226,3 +226,47 @@ fn regression_policies_and_the_records_of_the_rest_api_restrict_too() {
         assert!(opens_anything(after, granted), "{restriction}");
     }
 }
+
+#[test]
+fn regression_a_queue_is_restricted_before_messages_are_redirected_to_it() {
+    let mut base = Rehearsal::new();
+    let earlier = "DEFINE QLOCAL(OPEN);DEFINE QALIAS(SAME) TARGET(OPEN);DEFINE SUB(S) TOPICSTR('s') DEST(PAY.EU);\
+        DEFINE QREMOTE(R) RNAME(R) RQMNAME(FAR);SET AUTHREC PROFILE(OPEN) # AUTHADD(GET)";
+    run(&mut base, &format!("{BASE};{earlier}"));
+    for (command, is_safe) in [
+        ("ALTER QALIAS(IN) TARGQ(OPEN)", false),
+        ("ALTER SUB(S) DEST(OPEN)", false),
+        ("ALTER QLOCAL(PAY.EU) BOQNAME(OPEN)", false),
+        ("ALTER QREMOTE(R) XMITQ(OPEN)", false),
+        ("DEFINE QALIAS(SAME) TARGET(OPEN) REPLACE", true),
+    ] {
+        let states = run(
+            &mut base.clone(),
+            &format!("{command};DELETE AUTHREC PROFILE(OPEN) #"),
+        );
+        let mut access = InterimAccess::new(base.queue_manager(), &states[1].0);
+        access.note_action(&parse(command).unwrap().action().unwrap());
+        assert_eq!(
+            access.check(&states[0].0, &[]).is_ok(),
+            is_safe,
+            "{command}"
+        );
+    }
+}
+
+#[test]
+fn regression_a_queue_needs_its_closing_record_until_it_is_deleted() {
+    let mut definitions = Rehearsal::new();
+    let earlier = format!(
+        "{BASE};SET AUTHREC PROFILE('**') # AUTHADD(GET);SET AUTHREC PROFILE(PAY.EU) # AUTHADD(NONE)"
+    );
+    let (before, _) = run(&mut definitions, &earlier).pop().unwrap();
+    let states = run(
+        &mut definitions,
+        "DELETE AUTHREC PROFILE(PAY.EU) #;DELETE QLOCAL(PAY.EU) AUTHREC(NO)",
+    );
+    assert_eq!(
+        InterimAccess::new(&before, &states[1].0).check(&states[0].0, &[]),
+        Err("PRINCIPAL(eve) has GET on QUEUE(PAY.EU)".to_owned())
+    );
+}

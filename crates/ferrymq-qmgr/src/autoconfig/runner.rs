@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_engine::Failure;
-use ferrymq_mqsc::{ScriptGuard, Statement, is_interruption, parse};
+use ferrymq_mqsc::{Restrictions, ScriptGuard, Statement, is_interruption, parse};
 use ferrymq_types::{QueueManagerName, ReasonCode, mqrccf};
 use serde::{Deserialize, Serialize};
 use tracing::{error, warn};
@@ -129,7 +129,7 @@ pub(crate) struct Runner<'a> {
     rules: Rules,
     /// As the scripts have them.
     written: Vec<String>,
-    /// Without the purges that are unsafe.
+    /// Without the purges and the removals of records that are unsafe.
     commands: Vec<String>,
     file: ProgressFile,
     progress: Progress,
@@ -153,6 +153,11 @@ impl<'a> Runner<'a> {
             progress.rewind(digest);
         }
         let mut commands = written.clone();
+        if let Some(objects) = host.metadata().definitions().queue_managers.get(name) {
+            for position in Restrictions::new(&written).redundant_removals(objects) {
+                commands.get_mut(position).into_iter().for_each(omit);
+            }
+        }
         progress
             .moves
             .spare_queues(host, name, &mut commands, progress.next);
@@ -190,7 +195,7 @@ impl<'a> Runner<'a> {
         if ending.is_none() {
             self.unfinished.remove()?;
         } else if self.progress.next == 0 && self.last_change() == change_before {
-            self.unfinished.restore(earlier)?;
+            self.unfinished.set(earlier)?;
         }
         let is_replicated = self.server.host().is_replicated(self.name);
         let serves = is_replicated || !(self.rules.is_strict || self.unfinished.exists());
@@ -263,7 +268,7 @@ impl<'a> Runner<'a> {
             };
         }
         let left_open = result.forecast.left_open.map(|it| {
-            format!("an unfinished run has left access that this run would not revoke: {it}. Restore the scripts, revoke that access in them or on another uniform member, {last_resort}")
+            format!("an unfinished run has left access that this run would not revoke: {it}. Revoke it in the scripts (in a uniform cluster, on another member), {last_resort}")
         });
         // A first start serves nobody until it has succeeded, and its stages report their own refusals.
         if self.scripts == Scripts::FirstStart {

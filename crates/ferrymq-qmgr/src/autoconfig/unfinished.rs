@@ -48,11 +48,11 @@ impl Unfinished {
     }
 
     pub(super) fn save(&mut self, commands: &[String]) -> Result<(), RunError> {
-        self.restore(Some(definitions(commands)))
+        self.set(Some(definitions(commands)))
     }
 
     pub(super) fn remove(&mut self) -> Result<(), RunError> {
-        self.restore(None)
+        self.set(None)
     }
 
     pub(super) fn commands(&self) -> Option<Vec<String>> {
@@ -60,7 +60,7 @@ impl Unfinished {
     }
 
     /// Takes a result of [`Self::commands`]. Needs no disk space if that is saved already.
-    pub(super) fn restore(&mut self, commands: Option<Vec<String>>) -> Result<(), RunError> {
+    pub(super) fn set(&mut self, commands: Option<Vec<String>>) -> Result<(), RunError> {
         match &commands {
             _ if commands == self.commands => {}
             Some(commands) => self.file.save(commands)?,

@@ -289,6 +289,24 @@ async fn regression_only_a_queue_manager_that_does_not_serve_may_split_a_grant_f
         "SET AUTHREC OBJTYPE(QUEUE) PROFILE(Q) PRINCIPAL('bob') AUTHRMV(GET)",
     ];
     assert_eq!(run(&uniform, &moved).await, [0, 1]);
+    assert_eq!(
+        run(&uniform, &["DEFINE QALIAS(IN) TARGET(PRIVATE)"]).await,
+        [0; 0]
+    );
+    for redirected in [
+        ["ALTER QALIAS(IN) TARGET(Q)", split[1], moved[1]],
+        [
+            split[1],
+            moved[0],
+            "ALTER CHANNEL(BOB) CHLTYPE(SVRCONN) SSLPEER('CN=a')",
+        ],
+    ] {
+        assert_eq!(
+            run(&uniform, &redirected).await,
+            [0, 1, 2],
+            "{redirected:?}"
+        );
+    }
     let renewed = [
         "DELETE QLOCAL(PRIVATE) PURGE",
         "DEFINE QLOCAL(PRIVATE)",
@@ -310,6 +328,7 @@ async fn regression_a_cancelled_script_leaves_no_channel_half_way() {
         "STOP CHANNEL(EVE)",
         "DEFINE CHANNEL(ENDED) CHLTYPE(RCVR)",
         &sender("OLD"),
+        GRANTS[1],
         GRANTS[5],
     ];
     assert_eq!(run(&rig, &earlier).await, [0; 0]);
@@ -319,7 +338,7 @@ async fn regression_a_cancelled_script_leaves_no_channel_half_way() {
         "STOP CHANNEL(BOB)",
         "STOP CHANNEL(EVE) IGNSTATE(YES)",
         "MOVE QLOCAL(PRIVATE) TOQLOCAL(NONE)",
-        "DELETE QLOCAL(PRIVATE)",
+        "DELETE QLOCAL(PRIVATE) AUTHREC(NO)",
         "DELETE AUTHREC OBJTYPE(QUEUE) PROFILE(PRIVATE) PRINCIPAL('eve')",
         &sender("NEW"),
         "STOP CHANNEL(OLD)",
@@ -404,11 +423,23 @@ async fn regression_a_queue_that_stays_keeps_the_record_that_closes_it() {
         "DELETE QLOCAL(PRIVATE)",
         "DELETE AUTHREC OBJTYPE(QUEUE) PROFILE(PRIVATE) PRINCIPAL('eve')",
     ];
-    for _ in 0..2 {
-        assert_eq!(run(&rig, &script).await, [0, 1]);
+    for deletion in 0..2 {
+        assert_eq!(run(&rig, &script).await, [deletion]);
         assert_eq!(exported(&rig), before);
         script.reverse();
     }
+    let paired = [
+        "ALTER QLOCAL(Q) GET(DISABLED)",
+        script[1],
+        "MOVE QLOCAL(PRIVATE) TOQLOCAL(NONE)",
+        script[0],
+        "ALTER QLOCAL(Q) GET(ENABLED)",
+    ];
+    assert_eq!(run(&rig, &paired).await, [2, 3]);
+    assert_eq!(exported(&rig), before);
+    assert_eq!(rig.drain("PRIVATE").await.len(), 1);
+    assert_eq!(run(&rig, &script).await, [0; 0]);
+    assert!(!exported(&rig).concat().contains("'PRIVATE'"));
     rig.stop().await;
 }
 
@@ -479,8 +510,6 @@ DEFINE SUB(S#) TOPICSTR('s#') DESTCLAS(MANAGED)
 ALTER SUB(S#) DEST(B#)
 DELETE SUB(S#)";
 
-/// A queue with messages would stay without its record.
-const DELETION: &str = "because DELETE QLOCAL";
 /// A grant would reach the queue that has the alias's name.
 const ALIAS: &str = "because DEFINE QALIAS";
 
@@ -559,14 +588,7 @@ async fn compare_with_single_commands(rigs: [Rig; 2], expected: &[(u32, &str)]) 
 async fn a_script_has_the_result_of_its_commands_one_by_one() {
     compare_with_single_commands(
         [Rig::start().await, Rig::start().await],
-        &[
-            (0, DELETION),
-            (0, DELETION),
-            (0, ALIAS),
-            (4, ALIAS),
-            (6, ALIAS),
-            (8, DELETION),
-        ],
+        &[(0, ALIAS), (4, ALIAS), (6, ALIAS)],
     )
     .await;
 }
@@ -575,14 +597,7 @@ async fn a_script_has_the_result_of_its_commands_one_by_one() {
 async fn a_script_has_the_result_of_its_commands_one_by_one_in_a_uniform_cluster() {
     compare_with_single_commands(
         [Rig::uniform("").await, Rig::uniform("").await],
-        &[
-            (0, DELETION),
-            (0, DELETION),
-            (0, ALIAS),
-            (5, DELETION),
-            (6, ALIAS),
-            (8, DELETION),
-        ],
+        &[(0, ALIAS), (6, ALIAS)],
     )
     .await;
 }

@@ -8,9 +8,7 @@ use ferrymq_metadata::PlanWriter;
 use ferrymq_mqsc::{
     Answer, InterimAccess, Restrictions, Statement, emptied_queue, opens_anything, parse,
 };
-use ferrymq_objects::{
-    Action, Command, DefinitionKey, Definitions, DeleteKind, ObjectClass, ObjectKind, QueueManager,
-};
+use ferrymq_objects::{Action, Command, Definitions, DeleteKind, ObjectKind, QueueManager};
 use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
 
 use super::{Order, Refusal, StageResult, describe_missed, quoted};
@@ -104,8 +102,8 @@ struct Stage {
     accepted: Vec<Command>,
     /// The command that separates it from the next. `None` for the last.
     separator: Option<String>,
-    /// If that is a `MOVE`.
-    target: Option<QueueName>,
+    /// Source and target, if that is a `MOVE`.
+    moved: Option<(QueueName, QueueName)>,
 }
 
 struct Script {
@@ -136,8 +134,8 @@ impl Script {
 
     fn separate(&mut self, text: &str, statement: &Statement) {
         self.last.separator = Some(quoted(text));
-        if let Statement::MoveQueue { to, .. } = statement {
-            self.last.target = Some(to.clone());
+        if let Statement::MoveQueue { from, to, .. } = statement {
+            self.last.moved = Some((from.clone(), to.clone()));
         }
         self.stages.push(std::mem::take(&mut self.last));
     }
@@ -248,6 +246,7 @@ impl Script {
             let obstacle = stage.obstacle(&state);
             for command in &stage.accepted {
                 drop(apply(&mut state, command));
+                access.note_action(&command.action);
                 if let Some(obstacle) = obstacle
                     && let Err(exposed) =
                         access.check(&*own(&state)?, command.action.key().as_slice())
@@ -257,11 +256,9 @@ impl Script {
                     ));
                 }
             }
-            let mut changed =
-                Vec::from_iter(stage.accepted.iter().filter_map(|it| it.action.key()));
-            if let Some(target) = &stage.target {
-                access.note_move(target.clone());
-                changed.push(DefinitionKey::object(ObjectClass::Queue, target.as_str()));
+            let changed = Vec::from_iter(stage.accepted.iter().filter_map(|it| it.action.key()));
+            if let Some((source, target)) = stage.moved.clone() {
+                access.note_move(source, target);
             }
             if let Some(separator) = &stage.separator
                 && let Err(exposed) = access.check(&*own(&state)?, &changed)

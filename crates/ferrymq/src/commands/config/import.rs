@@ -9,8 +9,8 @@ use std::path::Path;
 
 use ferrymq_conversion::text_file::Syntax;
 use ferrymq_mqsc::{
-    Product, Rehearsal, Restrictions, Statement, Translated, Verdict, newly_exposed, read_script,
-    translate,
+    Product, Rehearsal, Restrictions, ScriptCommand, Statement, Translated, Verdict, newly_exposed,
+    read_script, translate,
 };
 use serde::Serialize;
 
@@ -19,6 +19,8 @@ use crate::cli::Origin;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
 use execution::Execution;
+
+const UNFINISHED: &str = "the file may be partly imported; `config diff` shows the rest, and channels that it stopped need a START";
 
 #[derive(Debug, Serialize)]
 struct ImportDocument {
@@ -71,34 +73,28 @@ pub(super) async fn run(
         definitions = found;
         target = Some((connected, version));
     }
-    let script = match from {
-        Origin::Ibm => read_script(&text),
-        Origin::Activemq | Origin::Artemis => Vec::new(),
-    };
-    let texts = Vec::from_iter(script.iter().map(|it| it.text.clone()));
+    let mut steps = steps(from, &text, &definitions)?;
+    let (script, texts) = without_redundant_removals(&mut steps, &definitions);
     let restrictions = Restrictions::new(&texts);
-    let connected = target
-        .as_ref()
-        .map(|(connected, _)| connected)
-        .filter(|_| !script.is_empty());
-    let missed = Box::pin(restrictions::missed(
-        invocation,
-        connected,
-        &definitions,
-        &script,
-        &restrictions,
-    ))
-    .await?;
+    let node = match &target {
+        Some((connected, _)) => {
+            Box::pin(restrictions::ask_node(invocation, connected, &script)).await?
+        }
+        None => restrictions::NodeCheck::default(),
+    };
+    let missed = match from {
+        Origin::Ibm => restrictions::missed(node.refusals, &definitions, &script, &restrictions),
+        Origin::Activemq | Origin::Artemis => BTreeMap::new(),
+    };
     target.take_if(|_| !missed.is_empty());
     let original = definitions.clone();
-    let steps = steps(from, &text, &definitions)?;
     let (mut lines, statements) = judge(from, steps, &mut definitions, &missed);
     let mut cancellation = (!missed.is_empty()).then_some(
         "nothing is imported while a command that controls access fails; correct or remove it",
     );
     let mut execution = None;
     if let Some(target) = target {
-        match stages::atomic_stages(&original, &definitions, &statements) {
+        match stages::atomic_stages(&original, &definitions, &statements, node.takes_plans) {
             Ok(stages) => {
                 execution = Some(Execution::new(
                     target,
@@ -113,14 +109,19 @@ pub(super) async fn run(
                     refuse(line, why);
                 }
                 cancellation = Some(
-                    "nothing is imported, because the order of the commands could expose messages",
+                    "nothing is imported, because the order of the commands could expose messages; if applications and channels are stopped, `ferrymq mqsc -f` can run them",
                 );
             }
         }
     }
+    // For Ctrl-C and a timeout.
+    invocation.done = execution.as_ref().map(|_| UNFINISHED.to_owned());
     for (position, line) in lines.iter_mut().enumerate() {
         if let Some(execution) = &mut execution
-            && let Some(why) = execution.run(invocation, position, &line.command).await?
+            && let Some(why) = execution
+                .run(invocation, position, &line.command)
+                .await
+                .inspect_err(|_| invocation.output.remark(UNFINISHED))?
         {
             refuse(line, why);
         }
@@ -135,6 +136,7 @@ pub(super) async fn run(
             }
         }
     }
+    invocation.done = None;
     for exposure in newly_exposed(original.queue_manager(), definitions.queue_manager()) {
         invocation.output.remark(&format!("warning: {exposure}"));
     }
@@ -147,6 +149,31 @@ pub(super) async fn run(
         invocation.output.remark(remark);
     }
     finish(invocation, lines, dry_run, cancellation.is_some())
+}
+
+/// Returns the commands and their texts. Those that are left out keep their positions, and their text in the report.
+fn without_redundant_removals(
+    steps: &mut [Translated],
+    before: &Rehearsal,
+) -> (Vec<ScriptCommand>, Vec<String>) {
+    let mut commands = Vec::from_iter(steps.iter_mut().filter_map(|step| match step {
+        Translated::Command { command, remarks } => Some((command, remarks)),
+        Translated::Left { .. } => None,
+    }));
+    let mut texts = Vec::from_iter(commands.iter().map(|(it, _)| it.text.clone()));
+    for position in Restrictions::new(&texts).redundant_removals(before.queue_manager()) {
+        if let Some(((command, remarks), text)) =
+            commands.get_mut(position).zip(texts.get_mut(position))
+        {
+            *text = Statement::End.to_string();
+            command.statement = Ok(Statement::End);
+            remarks.push("the record is deleted only together with its queue".to_owned());
+        }
+    }
+    (
+        commands.into_iter().map(|(it, _)| it.clone()).collect(),
+        texts,
+    )
 }
 
 fn refuse(line: &mut LineDocument, why: String) {
@@ -182,7 +209,7 @@ fn judge(
                 };
                 let statement = command.statement.ok().filter(|it| {
                     matches!(judgement.verdict, Verdict::Accepted | Verdict::Ignored)
-                        && !matches!(it, Statement::NotSupported { .. })
+                        && !matches!(it, Statement::NotSupported { .. } | Statement::End)
                 });
                 (LineDocument::new(judgement, text), statement)
             }

@@ -9,7 +9,6 @@ use ferrymq_objects::{Action, DefinitionKey};
 use ferrymq_types::{ChannelName, ReasonCode};
 
 use super::apply::client_for_plan;
-use super::exported;
 use crate::commands::seen::Seen;
 use crate::commands::sugar::{attribute, succeeded};
 use crate::failure::Failure;
@@ -85,7 +84,7 @@ impl Runner {
             return Ok(Some((refusal.reason, refusal.lines.join(" "))));
         }
         let answer = self.next_answer(invocation).await?;
-        Ok((!succeeded(&answer)).then(|| (ReasonCode::new(answer.reason), answer.lines.join(" "))))
+        Ok((!succeeded(&answer)).then(|| refusal(&answer)))
     }
 
     /// Applies all of `statements`, which are not among the pending ones, or returns the refusals by index. `None` if the cluster takes no plans.
@@ -102,37 +101,64 @@ impl Runner {
                     .collect(),
             ));
         }
+        let client = client_for_plan(invocation, &self.connected, commands.len());
+        let (admin, queue_manager) = (client.admin(), self.connected.queue_manager());
         let seen = statements
             .iter()
             .filter_map(|it| self.seen.before(it))
             .max();
-        let client = client_for_plan(invocation, &self.connected, commands.len());
-        let Some(report) = client
-            .admin()
-            .apply_plan(&self.connected.queue_manager(), commands, seen)
-            .await?
-        else {
+        // A plan has one base version, so commands that are based on an earlier one are checked against theirs.
+        let mut earlier: BTreeMap<u64, (Vec<usize>, Vec<String>)> = BTreeMap::new();
+        for (index, statement) in statements.iter().enumerate() {
+            if let Some(own) = self.seen.before(statement).filter(|it| Some(*it) < seen) {
+                earlier
+                    .entry(own)
+                    .or_default()
+                    .extend([(index, statement.to_string())]);
+            }
+        }
+        for (own, (indexes, some)) in earlier {
+            let report = admin.check_plan(&queue_manager, some, Some(own)).await?;
+            let refusals = report.into_iter().flat_map(|it| it.refusals);
+            let conflicts =
+                refusals.filter(|(_, it)| it.reason == ReasonCode::CHANGED_MEANWHILE.get());
+            let conflicts = BTreeMap::from_iter(
+                conflicts.filter_map(|(index, it)| Some((*indexes.get(index)?, refusal(&it)))),
+            );
+            if !conflicts.is_empty() {
+                return Ok(Some(conflicts));
+            }
+        }
+        let Some(report) = admin.apply_plan(&queue_manager, commands, seen).await? else {
             return Ok(None);
         };
         show_warnings(invocation, &report.remarks);
         if report.refusals.is_empty() && !self.pending.is_empty() {
-            // Later commands may overwrite these.
-            let answer = RunMqscResponse {
-                seen: exported(&self.connected).await?.1,
-                ..RunMqscResponse::default()
-            };
+            // Later commands may overwrite these, so they need the new version.
+            let seen = admin
+                .run_mqsc(&queue_manager, "DISPLAY QMGR DESCR")
+                .await?
+                .seen;
             for statement in statements {
-                self.seen.note(statement, &answer);
+                self.seen.note(
+                    statement,
+                    &RunMqscResponse {
+                        seen,
+                        ..RunMqscResponse::default()
+                    },
+                );
             }
         }
-        let refusals = report.refusals.into_iter();
         Ok(Some(
-            refusals
-                .map(|(index, it)| (index, (ReasonCode::new(it.reason), it.lines.join(" "))))
+            report
+                .refusals
+                .iter()
+                .map(|(index, it)| (*index, refusal(it)))
                 .collect(),
         ))
     }
 
+    /// Also true if the caller may not display its status.
     pub(super) async fn is_stopped(
         &self,
         invocation: &Invocation,
@@ -144,10 +170,11 @@ impl Runner {
             .admin()
             .run_mqsc(&self.connected.queue_manager(), &command)
             .await?;
-        Ok(answer
-            .objects
-            .iter()
-            .any(|it| attribute(it, "STATUS") == Some("STOPPED")))
+        Ok(answer.reason == ReasonCode::NOT_AUTHORIZED.get()
+            || answer
+                .objects
+                .iter()
+                .any(|it| attribute(it, "STATUS") == Some("STOPPED")))
     }
 
     /// Whether the next command has already run, in one request with the previous one.
@@ -230,6 +257,10 @@ impl Runner {
         }
         batch
     }
+}
+
+fn refusal(answer: &RunMqscResponse) -> (ReasonCode, String) {
+    (ReasonCode::new(answer.reason), answer.lines.join(" "))
 }
 
 /// Those that are about messages.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use ferrymq_mqsc::{Rehearsal, Restrictions, Statement};
 use ferrymq_types::{ChannelName, ReasonCode};
 
-use super::stages::Stage;
+use super::stages::{NO_PLANS, Stage};
 use crate::commands::config::Runner;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation};
@@ -35,7 +35,7 @@ impl<'a> Execution<'a> {
         restrictions: &'a Restrictions<'a>,
         stages: Vec<Stage>,
     ) -> Self {
-        let planned = BTreeSet::from_iter(stages.iter().flat_map(|it| &it.positions));
+        let planned = BTreeSet::from_iter(stages.iter().flatten());
         let others = script
             .iter()
             .enumerate()
@@ -72,9 +72,7 @@ impl<'a> Execution<'a> {
             return Ok(None);
         };
         if !self.is_cancelled
-            && let Some(stage) = self
-                .stages
-                .pop_front_if(|it| it.positions.first() == Some(&position))
+            && let Some(stage) = self.stages.pop_front_if(|it| it.first() == Some(&position))
         {
             Box::pin(self.run_stage(invocation, stage)).await?;
         }
@@ -116,17 +114,13 @@ impl<'a> Execution<'a> {
         let script = self.script;
         let mut rest = Vec::from_iter(
             stage
-                .positions
                 .iter()
                 .filter_map(|it| Some((*it, script.get(*it)?.as_ref()?))),
         );
         while let Some(&(first, _)) = rest.first().filter(|_| !self.is_cancelled) {
             let statements = Vec::from_iter(rest.iter().map(|(_, it)| *it));
             let Some(mut refusals) = self.runner.run_as_plan(invocation, &statements).await? else {
-                self.results.insert(first, Some(format!(
-                    "This cluster makes changes one by one, and meanwhile {}. Start and upgrade all nodes, and run `ferrymq cluster upgrade --confirm`. If applications and channels are stopped, use `ferrymq mqsc -f` instead.",
-                    stage.exposure
-                )));
+                self.results.insert(first, Some(NO_PLANS.to_owned()));
                 self.is_cancelled = true;
                 break;
             };

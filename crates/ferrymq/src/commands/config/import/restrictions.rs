@@ -10,18 +10,21 @@ use crate::commands::config::apply::client_for_plan;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation};
 
-/// Returns their positions, each with the cause unless the rehearsal finds that too.
-pub(super) async fn missed(
-    invocation: &Invocation,
-    connected: Option<&Connected>,
+/// What a node says about the definitions of a script.
+#[derive(Default)]
+pub(super) struct NodeCheck {
+    /// By position.
+    pub(super) refusals: BTreeMap<usize, (ReasonCode, Vec<String>)>,
+    pub(super) takes_plans: bool,
+}
+
+/// Returns their positions, each with the cause if that is among the node's `refusals`.
+pub(super) fn missed(
+    mut refusals: BTreeMap<usize, (ReasonCode, Vec<String>)>,
     before: &Rehearsal,
     script: &[ScriptCommand],
     restrictions: &Restrictions<'_>,
-) -> Result<BTreeMap<usize, Vec<String>>, Failure> {
-    let mut refusals = match connected {
-        Some(connected) => refusals_of_node(invocation, connected, script).await?,
-        None => BTreeMap::new(),
-    };
+) -> BTreeMap<usize, Vec<String>> {
     let (mut definitions, mut missed) = (before.clone(), BTreeMap::new());
     for (position, command) in script.iter().enumerate() {
         let (reason, answer) = refusals
@@ -33,7 +36,7 @@ pub(super) async fn missed(
             missed.insert(position, answer);
         }
     }
-    Ok(missed)
+    missed
 }
 
 fn rehearse(definitions: &mut Rehearsal, command: &ScriptCommand) -> ReasonCode {
@@ -51,11 +54,11 @@ fn rehearse(definitions: &mut Rehearsal, command: &ScriptCommand) -> ReasonCode 
 }
 
 /// The node checks the definitions as a plan. One of release 0.2.0 cannot, but is known to refuse the commands of later releases.
-async fn refusals_of_node(
+pub(super) async fn ask_node(
     invocation: &Invocation,
     connected: &Connected,
     script: &[ScriptCommand],
-) -> Result<BTreeMap<usize, (ReasonCode, Vec<String>)>, Failure> {
+) -> Result<NodeCheck, Failure> {
     let (mut steps, mut plan, mut emptied) = (Vec::new(), Vec::new(), BTreeSet::new());
     let mut too_new = BTreeMap::new();
     for (position, command) in script.iter().enumerate() {
@@ -87,11 +90,17 @@ async fn refusals_of_node(
         .check_plan(&connected.queue_manager(), plan, None)
         .await
     {
-        // The size is checked last, and does not limit an import.
+        // The size is checked last, so no command is refused.
         Err(error) if error.reason() == ReasonCode::LIMIT_EXCEEDED => None,
-        Ok(None) => return Ok(too_new),
+        Ok(None) => {
+            return Ok(NodeCheck {
+                refusals: too_new,
+                takes_plans: false,
+            });
+        }
         result => result?,
     };
+    let takes_plans = report.as_ref().is_some_and(|it| !it.is_stepwise);
     let refusals = report
         .into_iter()
         .flat_map(|it| it.refusals)
@@ -101,5 +110,8 @@ async fn refusals_of_node(
             (!is_emptied || reason != ReasonCode::Q_NOT_EMPTY)
                 .then_some((position, (reason, answer.lines)))
         });
-    Ok(refusals.collect())
+    Ok(NodeCheck {
+        refusals: refusals.collect(),
+        takes_plans,
+    })
 }

@@ -1,72 +1,81 @@
 //! Finds the definitions of an import that must take effect together, so that it can end after any step without exposing messages.
 
 use ferrymq_mqsc::{InterimAccess, Rehearsal, Statement, runs_alone};
-use ferrymq_objects::{DefinitionKey, ObjectClass};
 
-/// Definitions that are applied as one plan.
-pub(super) struct Stage {
-    /// In the script, ascending.
-    pub(super) positions: Vec<usize>,
-    /// What they would expose one by one.
-    pub(super) exposure: String,
-}
+pub(super) const NO_PLANS: &str = "The definitions cannot take effect together, because a node has not started, the upgrade is not confirmed (`ferrymq cluster upgrade`), or they exceed 3 MiB when compressed. Correct that, or put restrictions before grants.";
 
-/// `script` has `None` for an invalid command. The error has the position of a command that would run in an unsafe state, and the cause.
+/// The ascending positions of definitions that are applied as one plan.
+pub(super) type Stage = Vec<usize>;
+
+/// `script` has `None` for a command that does not run. The error has the position of a command that cannot run safely, and the cause.
 pub(super) fn atomic_stages(
     before: &Rehearsal,
     after: &Rehearsal,
     script: &[Option<Statement>],
+    takes_plans: bool,
 ) -> Result<Vec<Stage>, (usize, String)> {
-    let mut access = InterimAccess::new(before.queue_manager(), after.queue_manager());
+    let mut by_stage = InterimAccess::new(before.queue_manager(), after.queue_manager());
     let (mut state, mut stages) = (before.clone(), Vec::new());
-    let (mut positions, mut exposure) = (Vec::new(), None);
-    for (position, statement) in script.iter().enumerate() {
-        let Some(statement) = statement else { continue };
-        // A dump may have one after each channel, and no definition depends on it.
-        let is_reset = matches!(statement, Statement::ResetChannel { .. });
-        let separates = runs_alone(statement) && !is_reset;
+    let commands = Vec::from_iter(
+        script
+            .iter()
+            .enumerate()
+            .filter_map(|(position, it)| Some((position, it.as_ref()?))),
+    );
+    for part in commands.split_inclusive(|(_, it)| separates(it)) {
+        let (mut by_command, mut stage, mut changed, mut is_safe) =
+            (by_stage.clone(), Vec::new(), Vec::new(), true);
+        for &(position, statement) in part.iter().filter(|(_, it)| !separates(it)) {
+            let Some(action) = statement.action() else {
+                continue;
+            };
+            by_stage.note_action(&action);
+            by_command.note_action(&action);
+            let key = action.key();
+            drop(state.apply(action));
+            if is_safe && let Err(exposed) = by_command.check(state.queue_manager(), key.as_slice())
+            {
+                if !takes_plans {
+                    return Err((
+                        position,
+                        format!("After this command, {exposed}. {NO_PLANS}"),
+                    ));
+                }
+                is_safe = false;
+            }
+            stage.push(position);
+            changed.extend(key);
+        }
+        stages.extend((!is_safe).then_some(stage));
+        let Some(&(position, separator)) = part.last().filter(|(_, it)| separates(it)) else {
+            break;
+        };
         let refusal = |exposed| {
             (
                 position,
                 format!(
-                    "{exposed} during this command, and a later one restricts that. Put that restriction before this command, or the grant after it."
+                    "While this command runs, {exposed}. Put the later commands that change that access before this one."
                 ),
             )
         };
-        if separates {
-            let (positions, mut changed) = (std::mem::take(&mut positions), Vec::new());
-            if let Some(exposure) = exposure.take() {
-                stages.push(Stage {
-                    positions,
-                    exposure,
-                });
-                // The checks ended at the first unsafe state.
-                changed.push(DefinitionKey::QueueManager);
-            }
-            if let Statement::MoveQueue { to, .. } = statement {
-                access.note_move(to.clone());
-                changed.push(DefinitionKey::object(ObjectClass::Queue, to.as_str()));
-            }
-            access
-                .check(state.queue_manager(), &changed)
+        if let Statement::MoveQueue { from, to, .. } = separator {
+            by_stage.note_move(from.clone(), to.clone());
+        }
+        by_stage
+            .check(state.queue_manager(), &changed)
+            .map_err(refusal)?;
+        if let Some(action) = separator.action() {
+            let key = action.key();
+            drop(state.apply(action));
+            by_stage
+                .check(state.queue_manager(), key.as_slice())
                 .map_err(refusal)?;
         }
-        let Some(action) = statement.action() else {
-            continue;
-        };
-        let changed = action.key();
-        drop(state.apply(action));
-        let mut check = || access.check(state.queue_manager(), changed.as_slice());
-        if separates {
-            check().map_err(refusal)?;
-        } else {
-            positions.push(position);
-            exposure = exposure.or_else(|| check().err());
-        }
     }
-    stages.extend(exposure.map(|exposure| Stage {
-        positions,
-        exposure,
-    }));
     Ok(stages)
+}
+
+/// A dump may have a `RESET` after each channel, and no definition depends on it.
+const fn separates(statement: &Statement) -> bool {
+    runs_alone(statement) && !matches!(statement, Statement::ResetChannel { .. })
 }
