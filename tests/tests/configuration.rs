@@ -100,6 +100,11 @@ fn an_import_may_delete_a_queue_and_its_records_after_a_move() {
             format!("DEFINE QLOCAL(NEW) REPLACE\n{first}\nDELETE {record}\nDELETE QLOCAL(OLD)"),
         );
         dev.check(&["config", "import", "--from", "ibm", &script], status);
+        let has_record = dev
+            .check(&["config", "export"], 0)
+            .0
+            .contains("PROFILE('OLD')");
+        assert_eq!(has_record, status != 0);
     }
     assert_has(&dev.check(&["get", "NEW"], 0).0, "kept");
 }
@@ -116,6 +121,12 @@ fn regression_an_import_leaves_no_access_after_a_failed_move_in_any_order() {
         record("OLD", "g")
     );
     dev.check(&["mqsc", "-e", &closed], 0);
+    let generic = format!(
+        "SET {} AUTHADD(GET);SET {} AUTHADD(NONE)",
+        record("**", "i"),
+        record("O*", "i")
+    );
+    dev.check(&["mqsc", "-e", &generic], 0);
     dev.check(&["put", "OLD", "kept"], 0);
     let before = dev.check(&["config", "export"], 0).0;
     let import = |script: &[String]| {
@@ -124,18 +135,25 @@ fn regression_an_import_leaves_no_access_after_a_failed_move_in_any_order() {
         assert_eq!(dev.check(&["config", "export"], 0).0, before, "{out}");
         error
     };
-    for removal in 0..3 {
+    for (removal, profile) in (0..3).flat_map(|it| [(it, "OLD"), (it, "O*")]) {
+        let group = if profile == "OLD" { "g" } else { "i" };
         let mut script = vec![
             "MOVE QLOCAL(OLD) TOQLOCAL(NONE)".to_owned(),
-            "DELETE QLOCAL(OLD) PURGE".to_owned(),
+            "DELETE QLOCAL(OLD)".to_owned(),
         ];
-        script.insert(removal, format!("DELETE {}", record("OLD", "g")));
+        script.insert(removal, format!("DELETE {}", record(profile, group)));
         // The commands after the failure still run.
         script.insert(0, "ALTER QLOCAL(PAY) GET(DISABLED)".to_owned());
         script.push("ALTER QLOCAL(PAY) GET(ENABLED)".to_owned());
-        assert!(!import(&script).contains("import"), "{script:?}");
+        script.push("DEFINE QLOCAL(OLD)".to_owned());
+        let error = import(&script);
+        assert_eq!(
+            ["nothing is imported", "cancelled"].map(|it| error.contains(it)),
+            [removal == 0, false],
+            "{script:?}"
+        );
         script.push(format!("SET {} AUTHADD(NONE)", record("PAY", "h")));
-        for grant in 0..3 {
+        for grant in 0..2 {
             let mut script = script.clone();
             script.insert(grant, format!("SET {} AUTHADD(GET)", record("**", "h")));
             assert_has(&import(&script), "nothing is imported");
@@ -148,9 +166,7 @@ fn regression_an_import_leaves_no_access_after_a_failed_move_in_any_order() {
 fn regression_an_import_applies_a_grant_with_its_restriction_or_not_at_all() {
     let home = Home::new();
     let dev = Dev::start(&home);
-    let earlier = "DEFINE QLOCAL(OLD);DEFINE QLOCAL(FULL);SET AUTHREC PROFILE('O*') OBJTYPE(QUEUE) GROUP('g') AUTHADD(NONE);\
-        SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET);SET AUTHREC PROFILE(FULL) OBJTYPE(QUEUE) GROUP('g') AUTHADD(NONE);\
-        DEFINE CHANNEL(UP) CHLTYPE(SVRCONN);DEFINE CHANNEL(DOWN) CHLTYPE(SVRCONN);STOP CHANNEL(DOWN)";
+    let earlier = "ALTER QMGR AUTHREC(ENABLED);DEFINE QLOCAL(OLD);DEFINE QLOCAL(FULL);DEFINE CHANNEL(UP) CHLTYPE(SVRCONN);DEFINE CHANNEL(DOWN) CHLTYPE(SVRCONN);STOP CHANNEL(DOWN)";
     dev.check(&["mqsc", "-e", earlier], 0);
     for queue in ["OLD", "FULL"] {
         dev.check(&["put", queue, "kept"], 0);
@@ -159,8 +175,9 @@ fn regression_an_import_applies_a_grant_with_its_restriction_or_not_at_all() {
         STOP CHANNEL(DOWN) IGNSTATE(YES)
         MOVE QLOCAL(OLD) TOQLOCAL(FULL)
         DEFINE CHANNEL(SHOP) CHLTYPE(SVRCONN)
-        DELETE AUTHREC PROFILE('O*') OBJTYPE(QUEUE) GROUP('g')
         DELETE QLOCAL(OLD)
+        DEFINE QALIAS(OLD) TARGET(NEW)
+        SET AUTHREC PROFILE(OLD) OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET)
         DELETE QLOCAL(FULL)
         REFRESH SECURITY
         SET CHLAUTH(SHOP) TYPE(BLOCKUSER) USERLIST('eve')
@@ -198,7 +215,7 @@ fn regression_an_import_applies_a_grant_with_its_restriction_or_not_at_all() {
     // Only the deletion of FULL still fails, which restricts nobody.
     assert_has(
         &import(&script.replace("TOQLOCAL(FULL)", "TOQLOCAL(FULL) TYPE(ADD)")),
-        "12 accepted",
+        "13 accepted",
     );
     for expected in ["USERLIST('eve')", "DESCR('last')"] {
         assert_has(&export(), expected);

@@ -8,8 +8,8 @@ use ferrymq_authority::{
 };
 use ferrymq_objects::{
     Action, AttributeValue, Authority, AuthorityObject, AuthorityProfile, ChannelRule, CheckClient,
-    ConnectionAuthentication, DefinitionKey, Enabled, Entity, KeptKind, KeptName, ObjectClass,
-    Queue, QueueManager, UserSource,
+    ConnectionAuthentication, DefinitionKey, Enabled, Entity, KeptKind, KeptName, KeptObject,
+    ObjectClass, ObjectKind, Queue, QueueManager, UserSource,
 };
 use ferrymq_types::{ChannelName, Glob, QueueName};
 
@@ -84,32 +84,48 @@ impl<'a> InterimAccess<'a> {
 
     /// Notes a definition, which may send future messages to another queue.
     pub fn note_action(&mut self, action: &Action) {
-        let (Action::Define {
-            name, attributes, ..
-        }
-        | Action::Alter {
-            name, attributes, ..
-        }) = action
-        else {
-            return;
-        };
         let before = self.before;
-        let old = |keyword| match keyword {
-            "DEST" => before
-                .kept
-                .get(&KeptName::new(KeptKind::Subscription, name).ok()?)?
-                .settings()
-                .get(keyword)
-                .cloned(),
-            _ => before
-                .queues
-                .get(&QueueName::new(name).ok()?)?
-                .setting(keyword),
+        let (attributes, old) = match action {
+            Action::AlterQueueManager { attributes } => (attributes, before.attributes.settings()),
+            Action::Define {
+                kind,
+                name,
+                attributes,
+                ..
+            }
+            | Action::Alter {
+                kind,
+                name,
+                attributes,
+                ..
+            } => {
+                if *kind == ObjectKind::Kept(KeptKind::Subscription) {
+                    let old = KeptName::new(KeptKind::Subscription, name)
+                        .ok()
+                        .and_then(|it| before.kept.get(&it));
+                    (
+                        attributes,
+                        old.map(KeptObject::settings).unwrap_or_default(),
+                    )
+                } else if let Some(old) = queue(before, &(AuthorityObject::Queue, name.clone()))
+                    .filter(|_| kind.is_queue())
+                {
+                    (attributes, old.settings())
+                } else {
+                    return;
+                }
+            }
+            Action::CreateQueueManager { .. }
+            | Action::HostQueueManager { .. }
+            | Action::ChangeAuthorities { .. }
+            | Action::SetChannelRule { .. }
+            | Action::Delete { .. }
+            | Action::DeleteAlone { .. } => return,
         };
-        for keyword in ["BOQNAME", "DEST", "TARGET", "XMITQ"] {
+        for keyword in ["BOQNAME", "DEADQ", "DEFXMITQ", "DEST", "TARGET", "XMITQ"] {
             let new = attributes
                 .get(keyword)
-                .filter(|new| old(keyword).is_some_and(|old| old != **new));
+                .filter(|it| old.get(keyword) != Some(it));
             if let Some(target) = new.and_then(|it| QueueName::new(it.as_str()?).ok()) {
                 self.fill(target);
             }
@@ -295,12 +311,17 @@ impl<'a> InterimAccess<'a> {
         let trimmed = states.map(|it| self.with_records_of(it, object));
         let sources = queue(state, object).and_then(|it| self.filled.get(&it.base().name));
         let exact = AuthorityProfile::new(object.0, &object.1);
-        let has_own_record = |all: &QueueManager, entity: &Entity| {
-            exact
-                .as_ref()
-                .and_then(|it| all.authorities.get(it))
+        let has_record = |all: &QueueManager, profile: &AuthorityProfile, entity: &Entity| {
+            all.authorities
+                .get(profile)
                 .is_some_and(|it| it.contains_key(entity))
         };
+        let [first, current, last] = states.map(|it| {
+            queue(it, object)
+                .filter(|it| matches!(it, Queue::Local(_)))
+                .map(|it| it.base().id)
+        });
+        let awaits_deletion = first.is_some() && first == current && first != last;
         let everybody = Entity::Group(EVERYBODY.to_owned());
         let records = trimmed.iter().flat_map(|it| it.authorities.values());
         let entities = BTreeSet::from_iter(records.flat_map(|it| it.keys()).chain([&everybody]));
@@ -314,7 +335,7 @@ impl<'a> InterimAccess<'a> {
                 }
             });
             // The deletion of a queue takes its own records along, which restricts nobody.
-            if exists && !remains && has_own_record(state, entity) {
+            if exists && !remains && exact.iter().any(|it| has_record(state, it, entity)) {
                 after.clone_from(&now);
             }
             than_before |= !now.is_subset(&before);
@@ -323,10 +344,12 @@ impl<'a> InterimAccess<'a> {
             });
             than_after |= !now.is_subset(&after);
             // A record that closes a queue is needed until that is deleted.
-            if exists
-                && !remains
-                && has_own_record(self.before, entity)
-                && !has_own_record(state, entity)
+            let [earlier, ..] = &trimmed;
+            if awaits_deletion
+                && earlier
+                    .authorities
+                    .keys()
+                    .any(|it| has_record(earlier, it, entity) && !has_record(state, it, entity))
             {
                 after.clear();
             }

@@ -171,8 +171,11 @@ pub fn protecting_records(
     let mut found = BTreeSet::new();
     for queue in kept {
         for entity in &entities {
-            let (profiles, old) = deciding(before, entity, queue);
-            if !deciding(&after, entity, queue).1.is_subset(&old) {
+            let (profiles, old) = deciding(before, entity, AuthorityObject::Queue, queue);
+            if !deciding(&after, entity, AuthorityObject::Queue, queue)
+                .1
+                .is_subset(&old)
+            {
                 let of_profile = |profile| removed.get(&(profile, *entity)).copied();
                 found.extend(profiles.into_iter().filter_map(of_profile));
             }
@@ -182,17 +185,18 @@ pub fn protecting_records(
 }
 
 /// The profiles that decide for a user or group, and what they allow.
-fn deciding<'a>(
+pub(crate) fn deciding<'a>(
     objects: &'a QueueManager,
     entity: &Entity,
-    queue: &str,
+    kind: AuthorityObject,
+    name: &str,
 ) -> (Vec<&'a AuthorityProfile>, BTreeSet<Authority>) {
     let user = User {
         name: entity.name().to_owned(),
         groups: BTreeSet::from([entity.name().to_owned()]),
         administrator: false,
     };
-    let mut records = grants(objects, &user, AuthorityObject::Queue, queue);
+    let mut records = grants(objects, &user, kind, name);
     records.retain(|it| it.entity == entity);
     let allowed = records.iter().map(|it| it.authorities.clone());
     let allowed = allowed.reduce(|one, other| &one & &other);

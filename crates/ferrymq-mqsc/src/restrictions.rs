@@ -6,19 +6,27 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
 use ferrymq_objects::{
-    AuthorityChange, AuthorityObject, AuthorityProfile, ChannelRule, DeleteKind, Entity, KeptKind,
-    KeptName, ObjectKind, Queue, QueueManager, RuleChange, UserSource,
+    AuthorityChange, AuthorityObject, AuthorityProfile, ChannelRule, Entity, KeptKind, KeptName,
+    ObjectKind, QueueManager, RuleChange, UserSource,
 };
 use ferrymq_types::{ChannelName, Glob, QueueName, ReasonCode, mqrccf};
 
 use crate::interim_access::{CHANNEL_IDENTITY, CHANNEL_LIMITS};
 use crate::lex::{Clause, lex};
-use crate::{Statement, parse};
+use crate::plan_order::deciding;
+use crate::script_guard::not_run;
+use crate::{Answer, Statement, parse};
 
 /// Besides those of channels. A record that grants can also override a wider one.
 const KEYWORDS: &[&str] = &[
     "ADDRLIST", "AUTHADD", "AUTHINFO", "AUTHREC", "AUTHRMV", "CHCKCLNT", "CHLAUTH", "CONNAUTH",
     "POLICY", "TARGET", "TARGQ", "USERLIST", "USERSRC",
+];
+
+const UNKNOWN: [ReasonCode; 3] = [
+    ReasonCode::UNKNOWN_OBJECT_NAME,
+    mqrccf::CHANNEL_NOT_FOUND,
+    mqrccf::CHLAUTH_NOT_FOUND,
 ];
 
 /// The commands of a script.
@@ -37,16 +45,16 @@ struct Summary {
     altered: BTreeSet<(String, String)>,
     /// Deleted, or defined with restrictions of their own.
     settled: BTreeSet<String>,
-    /// The profiles from which it removes CHLAUTH records.
-    opened: Vec<String>,
-    /// The authority records that it removes.
-    removed: Vec<(AuthorityProfile, Vec<Entity>)>,
+    /// The positions and profiles of the commands that remove CHLAUTH records.
+    opened: Vec<(usize, String)>,
+    /// Its changes of authority records, with their positions.
+    records: Vec<(usize, AuthorityProfile, Entity, AuthorityChange)>,
     /// The profiles in which it sets authority records.
     granted: BTreeSet<AuthorityProfile>,
 }
 
 impl Summary {
-    fn add(&mut self, command: &str) {
+    fn add(&mut self, position: usize, command: &str) {
         let clauses = clauses(command);
         let Some((verb, name)) = subject(&clauses) else {
             return;
@@ -70,15 +78,22 @@ impl Summary {
             Ok(Statement::ChangeAuthorities {
                 profile,
                 entities,
-                change: AuthorityChange::Delete,
-            }) => self.removed.push((profile, entities)),
-            Ok(Statement::ChangeAuthorities { profile, .. }) => self.granted.extend([profile]),
+                change,
+            }) => {
+                self.records.extend(
+                    entities
+                        .into_iter()
+                        .map(|it| (position, profile.clone(), it, change.clone())),
+                );
+                self.granted
+                    .extend((change != AuthorityChange::Delete).then_some(profile));
+            }
             Ok(Statement::SetChannelRule {
                 profile,
                 change: RuleChange::Remove | RuleChange::RemoveAll,
                 ..
             }) => {
-                self.opened.push(profile);
+                self.opened.push((position, profile));
             }
             Ok(_) | Err(_) => {}
         }
@@ -113,17 +128,11 @@ impl<'a> Restrictions<'a> {
         let Some((verb, name)) = subject(&clauses).filter(|_| !is_joined(command)) else {
             return command.is_empty() || controls_access(command);
         };
-        let is_unknown = [
-            ReasonCode::UNKNOWN_OBJECT_NAME,
-            mqrccf::CHANNEL_NOT_FOUND,
-            mqrccf::CHLAUTH_NOT_FOUND,
-        ]
-        .contains(&reason);
+        let is_unknown = UNKNOWN.contains(&reason);
         let is_other_kind = reason == mqrccf::OBJECT_WRONG_TYPE;
         if !controls_access(command) || is_for_clients(&clauses) {
-            return verb == "DELETE"
-                && !(is_unknown || is_other_kind)
-                && self.removes_records(objects, &clauses, name);
+            // A deletion with a syntax error never runs, so no answer to it can withhold other commands.
+            return parse(command).is_err() && !self.withheld(objects, command, reason).is_empty();
         }
         let summary = self.summary();
         let is_set_twice = summary.writes.get(name).is_some_and(|it| *it > 1);
@@ -190,98 +199,86 @@ impl<'a> Restrictions<'a> {
         }
     }
 
-    /// The positions of the `DELETE AUTHREC` commands that could open a queue which the script deletes. That deletion removes
-    /// the same records, so the commands can be left out, and the queue stays closed if its deletion fails.
+    /// If `command` is a deletion that fails with `reason`, the commands that would then open its object by removing records.
+    /// Returns their positions, and the answer to give in place of running them.
     #[must_use]
-    pub fn redundant_removals(&self, objects: &QueueManager) -> BTreeSet<usize> {
-        let (mut redundant, mut deleted) = (BTreeSet::new(), BTreeSet::new());
-        let mut earlier: BTreeMap<AuthorityProfile, Vec<usize>> = BTreeMap::new();
-        for (position, command) in self.commands.iter().enumerate() {
-            match parse(command) {
-                Ok(Statement::Delete {
-                    kind: DeleteKind::Kind(ObjectKind::LocalQueue),
-                    name,
-                    keep_authorities: false,
-                    ..
-                }) => {
-                    let queue = QueueName::new(&name)
-                        .ok()
-                        .and_then(|it| objects.queues.get(&it));
-                    if let (Some(Queue::Local(_)), Some(profile)) =
-                        (queue, AuthorityProfile::new(AuthorityObject::Queue, &name))
-                    {
-                        redundant.extend(earlier.remove(&profile).unwrap_or_default());
-                        deleted.insert(profile);
-                    }
-                }
-                Ok(Statement::ChangeAuthorities {
-                    profile,
-                    entities,
-                    change,
-                }) => {
-                    if change != AuthorityChange::Delete {
-                        earlier.remove(&profile);
-                        deleted.remove(&profile);
-                    } else if self.may_close(objects, &profile, &entities, profile.as_str()) {
-                        if deleted.contains(&profile) {
-                            redundant.insert(position);
-                        } else {
-                            earlier.entry(profile).or_default().push(position);
-                        }
-                    }
-                }
-                Ok(_) | Err(_) => {}
-            }
-        }
-        redundant
-    }
-
-    /// Whether records in `profile` may override others that grant access to the object `name`.
-    fn may_close(
+    pub fn withheld(
         &self,
         objects: &QueueManager,
-        profile: &AuthorityProfile,
-        entities: &[Entity],
-        name: &str,
-    ) -> bool {
-        let adapted = QueueName::mq_form(name);
-        let covers = |it: &AuthorityProfile| {
-            it.object() == profile.object() && (it.covers(name) || it.covers(&adapted))
+        command: &str,
+        reason: ReasonCode,
+    ) -> BTreeMap<usize, Answer> {
+        let clauses = clauses(command);
+        let (Some(("DELETE", name)), Some(noun)) = (subject(&clauses), clauses.get(1)) else {
+            return BTreeMap::new();
         };
-        let stored = objects
-            .authorities
-            .iter()
-            .filter(|(_, records)| entities.iter().any(|it| records.contains_key(it)));
-        covers(profile)
-            && stored
-                .map(|(it, _)| it)
-                .chain(&self.summary().granted)
-                .any(|it| it != profile && covers(it))
+        let positions = match noun.keyword.as_str() {
+            _ if UNKNOWN.contains(&reason)
+                || reason == mqrccf::OBJECT_WRONG_TYPE
+                || is_for_clients(&clauses) =>
+            {
+                Vec::new()
+            }
+            "CHL" | "CHANNEL" => {
+                let opened = self.summary().opened.iter();
+                opened
+                    .filter(|(_, it)| Glob::Asterisk.matches(it, name))
+                    .map(|(position, _)| *position)
+                    .collect()
+            }
+            "TOPIC" => self.opening_removals(objects, AuthorityObject::Topic, name),
+            other if other.starts_with('Q') => {
+                self.opening_removals(objects, AuthorityObject::Queue, name)
+            }
+            _ => Vec::new(),
+        };
+        let answer = || {
+            not_run(
+                format!(
+                    "Not run, because the record protects {name}, which still exists. Delete that first, or run this command alone."
+                ),
+                mqrccf::COMMAND_FAILED,
+            )
+        };
+        positions.into_iter().map(|it| (it, answer())).collect()
     }
 
-    /// Whether an object whose deletion fails would stay without the records that close it.
-    fn removes_records(&self, objects: &QueueManager, deletion: &[Clause], name: &str) -> bool {
-        let is_channel = deletion
-            .get(1)
-            .is_some_and(|it| it.keyword.starts_with("CH"));
-        let summary = self.summary();
-        if is_channel {
-            return summary
-                .opened
-                .iter()
-                .any(|it| Glob::Asterisk.matches(it, name));
+    /// The removals of the records that now decide for an object, where the script would leave their user or group more authority.
+    fn opening_removals(
+        &self,
+        objects: &QueueManager,
+        kind: AuthorityObject,
+        name: &str,
+    ) -> Vec<usize> {
+        let (mut after, adapted) = (objects.clone(), QueueName::mq_form(name));
+        let records = self.summary().records.iter();
+        let mut changes =
+            Vec::from_iter(records.filter(|(_, it, ..)| it.covers(name) || it.covers(&adapted)));
+        for (_, profile, entity, change) in &changes {
+            let mut records = after.authorities.get(profile).cloned().unwrap_or_default();
+            let old = records.remove(entity).unwrap_or_default();
+            if let AuthorityChange::Set { add, remove } = change {
+                records.insert(entity.clone(), &(&old - remove) | add);
+            }
+            after.authorities.insert(profile.clone(), records);
         }
-        summary
-            .removed
-            .iter()
-            .any(|(profile, entities)| self.may_close(objects, profile, entities, name))
+        changes.retain(|(_, profile, entity, change)| {
+            let (profiles, old) = deciding(objects, entity, kind, name);
+            *change == AuthorityChange::Delete
+                && profiles.contains(&profile)
+                && !deciding(&after, entity, kind, name).1.is_subset(&old)
+        });
+        changes
+            .into_iter()
+            .map(|(position, ..)| *position)
+            .collect()
     }
 
     fn summary(&self) -> &Summary {
         self.summary.get_or_init(|| {
             let mut summary = Summary::default();
-            for command in self.commands {
-                summary.add(command);
+            for (position, command) in self.commands.iter().enumerate() {
+                summary.add(position, command);
             }
             summary
         })

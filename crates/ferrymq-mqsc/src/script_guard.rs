@@ -103,9 +103,13 @@ impl ScriptGuard {
             );
             (ReasonCode::Q_NOT_EMPTY, text)
         };
-        let id = "FMQ8317E";
-        Some(Answer::message(&OperatorMessage { id, text }, reason))
+        Some(not_run(text, reason))
     }
+}
+
+pub(crate) fn not_run(text: String, reason: ReasonCode) -> Answer {
+    let id = "FMQ8317E";
+    Answer::message(&OperatorMessage { id, text }, reason)
 }
 
 fn is_change(statement: &Statement) -> bool {

@@ -7,6 +7,7 @@ mod files;
 mod first_hour;
 mod helm;
 mod impersonation;
+mod imports;
 mod manual;
 mod memory;
 mod plans;

@@ -6,7 +6,7 @@ use ferrymq_tests::command_line::{Home, assert_has, check};
 use super::shell::{self, repository};
 
 /// `serve` fails if the node ends before it is ready.
-const NODE: &str = r#"
+pub(super) const NODE: &str = r#"
     cat >node.toml <<END
 node = { name = "one", data_dir = "data", qmgrs = ["QM1"] }
 listen = { mq = "127.0.0.1:$port" }
@@ -231,26 +231,6 @@ END
     assert_has(
         &shell::run(&Home::new(), &script),
         "channel SHOP lacks its final restrictions on QM3",
-    );
-}
-
-#[test]
-fn regression_before_an_upgrade_is_confirmed_an_import_needs_its_restrictions_first() {
-    let data = repository("tests/fixtures/release-47023ef/node.tar.gz");
-    let script = r#"
-        : >start.mqsc; serve
-        echo 'DEFINE CHANNEL(SHOP) CHLTYPE(SVRCONN)' >open
-        echo "SET CHLAUTH(SHOP) TYPE(BLOCKUSER) USERLIST('eve')" >>open
-        echo 'DEFINE QLOCAL(FIRST); CLEAR QLOCAL(FIRST)' | cat - open >long
-        ferrymq config import --from ibm long && exit 1
-        [ $(ferrymq config export | grep -c "'FIRST'") = 0 ]
-        tac open >closed
-        ferrymq config import --from ibm closed
-    "#;
-    let script = format!("tar xzf '{}'{NODE}{script}", data.display());
-    assert_has(
-        &shell::run(&Home::new(), &script),
-        "After this command, channel SHOP lacks its final restrictions",
     );
 }
 

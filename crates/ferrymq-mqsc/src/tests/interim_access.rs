@@ -236,6 +236,8 @@ fn regression_a_queue_is_restricted_before_messages_are_redirected_to_it() {
     for (command, is_safe) in [
         ("ALTER QALIAS(IN) TARGQ(OPEN)", false),
         ("ALTER SUB(S) DEST(OPEN)", false),
+        ("DEFINE SUB(NEW) TOPICSTR('s') DEST(OPEN)", false),
+        ("ALTER QMGR DEADQ(OPEN)", false),
         ("ALTER QLOCAL(PAY.EU) BOQNAME(OPEN)", false),
         ("ALTER QREMOTE(R) XMITQ(OPEN)", false),
         ("DEFINE QALIAS(SAME) TARGET(OPEN) REPLACE", true),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_engine::Failure;
-use ferrymq_mqsc::{Restrictions, ScriptGuard, Statement, is_interruption, parse};
+use ferrymq_mqsc::{ScriptGuard, Statement, is_interruption, parse};
 use ferrymq_types::{QueueManagerName, ReasonCode, mqrccf};
 use serde::{Deserialize, Serialize};
 use tracing::{error, warn};
@@ -129,7 +129,7 @@ pub(crate) struct Runner<'a> {
     rules: Rules,
     /// As the scripts have them.
     written: Vec<String>,
-    /// Without the purges and the removals of records that are unsafe.
+    /// Without the purges that are unsafe.
     commands: Vec<String>,
     file: ProgressFile,
     progress: Progress,
@@ -153,11 +153,6 @@ impl<'a> Runner<'a> {
             progress.rewind(digest);
         }
         let mut commands = written.clone();
-        if let Some(objects) = host.metadata().definitions().queue_managers.get(name) {
-            for position in Restrictions::new(&written).redundant_removals(objects) {
-                commands.get_mut(position).into_iter().for_each(omit);
-            }
-        }
         progress
             .moves
             .spare_queues(host, name, &mut commands, progress.next);
@@ -300,9 +295,7 @@ impl<'a> Runner<'a> {
 
     async fn run_stages(&mut self) -> Result<Option<Ending>, RunError> {
         // The rehearsal has found the others safe without these.
-        for position in self.progress.refusals.keys() {
-            self.commands.get_mut(*position).into_iter().for_each(omit);
-        }
+        self.omit_refused();
         let (mut guard, mut noted) = (ScriptGuard::default(), 0);
         while let Some(first) = self.commands.get_mut(self.progress.next) {
             let start = self.progress.next;
@@ -328,6 +321,7 @@ impl<'a> Runner<'a> {
                 .values()
                 .any(|it| self.rules.is_fatal(it.reason()));
             self.progress.add_refusals(stage.refusals);
+            self.omit_refused();
             if is_fatal || stage.missed.is_some() {
                 return Ok(Some(
                     stage.missed.map_or(Ending::Refused, Ending::Cancelled),
@@ -336,6 +330,12 @@ impl<'a> Runner<'a> {
             self.progress.next = start.saturating_add(stage.length as usize);
         }
         Ok(None)
+    }
+
+    fn omit_refused(&mut self) {
+        for (position, _) in self.progress.refusals.range(self.progress.next..) {
+            self.commands.get_mut(*position).into_iter().for_each(omit);
+        }
     }
 
     /// Saves the progress first.

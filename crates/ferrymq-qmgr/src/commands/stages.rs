@@ -94,7 +94,7 @@ impl Refusal {
 
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct StageResult {
-    /// The commands of the stage. 0 for a `MOVE` that has found its target empty, and is to be sent again with `TYPE(ADD)`.
+    /// The commands of the stage. 0 if it is to be sent again: without the refused commands, or with `TYPE(ADD)` for a `MOVE` that has found its target empty.
     #[prost(uint32, tag = "1")]
     pub(crate) length: u32,
     /// By position.
@@ -161,7 +161,7 @@ pub(crate) async fn run_stage(
         seen: u64::MAX,
     };
     if rules.is_rehearsal {
-        return rehearsal::run(&executor, commands, replaced, rules.has_unread)
+        return rehearsal::run(&executor, commands, replaced, rules)
             .boxed()
             .await;
     }
@@ -173,23 +173,39 @@ pub(crate) async fn run_stage(
             .is_missed(&objects, command, it.reason)
             .then(|| describe_missed(command, it))
     };
+    let withheld = |position: usize, it: &Answer| {
+        let command = commands.get(position).filter(|_| !rules.is_strict);
+        command
+            .map(|command| restrictions.withheld(&objects, command, it.reason))
+            .unwrap_or_default()
+    };
     let is_fatal = |position: usize, it: &Answer| {
         is_interruption(it.reason)
             || (rules.is_fatal(it.reason) && rules.is_failure(commands.get(position), it.reason))
             || missed(position, it).is_some()
+            || !withheld(position, it).is_empty()
     };
-    let (length, mut refusals) = executor.run_stage(commands, &is_fatal).boxed().await?;
+    let (mut length, mut refusals) = executor.run_stage(commands, &is_fatal).boxed().await?;
     if let Some((_, it)) = refusals.iter().find(|(_, it)| is_interruption(it.reason)) {
         return Err(it.reason.into());
     }
     if !refusals.is_empty() && !local.handle.await_earlier_jobs().await {
         return Err(stopping());
     }
+    let removals = Vec::from_iter(
+        refusals
+            .iter()
+            .flat_map(|(position, it)| withheld(*position, it)),
+    );
+    if !removals.is_empty() {
+        refusals.retain(|(position, it)| !withheld(*position, it).is_empty());
+        length = 0;
+    }
     let missed = refusals
         .iter()
         .find_map(|(position, it)| missed(*position, it));
     refusals.retain(|(position, it)| rules.is_failure(commands.get(*position), it.reason));
-    let number = |it| u32::try_from(it).unwrap_or(u32::MAX);
+    refusals.extend(removals);
     let refusals = refusals
         .into_iter()
         .map(|(position, it)| (number(position), Refusal::new(it.reason, it.lines)));
@@ -199,6 +215,10 @@ pub(crate) async fn run_stage(
         missed,
         ..StageResult::default()
     })
+}
+
+fn number(position: usize) -> u32 {
+    u32::try_from(position).unwrap_or(u32::MAX)
 }
 
 fn quoted(command: &str) -> String {

@@ -328,8 +328,6 @@ async fn regression_a_cancelled_script_leaves_no_channel_half_way() {
         "STOP CHANNEL(EVE)",
         "DEFINE CHANNEL(ENDED) CHLTYPE(RCVR)",
         &sender("OLD"),
-        GRANTS[1],
-        GRANTS[5],
     ];
     assert_eq!(run(&rig, &earlier).await, [0; 0]);
     // The rehearsal does not foresee that the MOVE fails.
@@ -338,8 +336,9 @@ async fn regression_a_cancelled_script_leaves_no_channel_half_way() {
         "STOP CHANNEL(BOB)",
         "STOP CHANNEL(EVE) IGNSTATE(YES)",
         "MOVE QLOCAL(PRIVATE) TOQLOCAL(NONE)",
-        "DELETE QLOCAL(PRIVATE) AUTHREC(NO)",
-        "DELETE AUTHREC OBJTYPE(QUEUE) PROFILE(PRIVATE) PRINCIPAL('eve')",
+        "DELETE QLOCAL(PRIVATE)",
+        "DEFINE QALIAS(PRIVATE) TARGET(Q)",
+        GRANTS[1],
         &sender("NEW"),
         "STOP CHANNEL(OLD)",
         "START CHANNEL(NEW)",
@@ -349,7 +348,7 @@ async fn regression_a_cancelled_script_leaves_no_channel_half_way() {
         "START CHANNEL(ALICE)",
         "START CHANNEL(BOB)",
     ];
-    assert_eq!(run(&rig, &script).await, Vec::from_iter(2..10));
+    assert_eq!(run(&rig, &script).await, Vec::from_iter(2..11));
     let is_stopped = |name: &str| member(&rig, 0).channels.is_stopped(&name.parse().unwrap());
     assert_eq!(
         ["ALICE", "BOB", "OLD", "EVE", "ENDED"].map(is_stopped),
@@ -423,23 +422,36 @@ async fn regression_a_queue_that_stays_keeps_the_record_that_closes_it() {
         "DELETE QLOCAL(PRIVATE)",
         "DELETE AUTHREC OBJTYPE(QUEUE) PROFILE(PRIVATE) PRINCIPAL('eve')",
     ];
-    for deletion in 0..2 {
-        assert_eq!(run(&rig, &script).await, [deletion]);
+    for _ in 0..2 {
+        assert_eq!(run(&rig, &script).await, [0, 1]);
         assert_eq!(exported(&rig), before);
         script.reverse();
     }
-    let paired = [
-        "ALTER QLOCAL(Q) GET(DISABLED)",
-        script[1],
-        "MOVE QLOCAL(PRIVATE) TOQLOCAL(NONE)",
-        script[0],
-        "ALTER QLOCAL(Q) GET(ENABLED)",
-    ];
-    assert_eq!(run(&rig, &paired).await, [2, 3]);
+    // The rehearsal does not foresee that the MOVE fails.
+    for [first, second] in [
+        script,
+        [script[1], script[0]],
+        ["DELETE QLOCAL(PRIVATE) PURGE", script[1]],
+    ] {
+        let paired = [
+            "ALTER QLOCAL(Q) GET(DISABLED)",
+            "MOVE QLOCAL(PRIVATE) TOQLOCAL(NONE)",
+            first,
+            second,
+            "ALTER QLOCAL(Q) GET(ENABLED)",
+        ];
+        assert_eq!(run(&rig, &paired).await, [1, 2, 3]);
+        assert_eq!(exported(&rig), before);
+    }
+    let early = [script[1], "MOVE QLOCAL(PRIVATE) TOQLOCAL(NONE)", script[0]];
+    assert_eq!(run(&rig, &early).await, [0, 1, 2]);
     assert_eq!(exported(&rig), before);
-    assert_eq!(rig.drain("PRIVATE").await.len(), 1);
-    assert_eq!(run(&rig, &script).await, [0; 0]);
-    assert!(!exported(&rig).concat().contains("'PRIVATE'"));
+    let grant = "SET AUTHREC OBJTYPE(QUEUE) PROFILE(PRIVATE) PRINCIPAL('eve') AUTHADD(GET,PUT)";
+    assert_eq!(run(&rig, &[grant]).await, [0; 0]);
+    // Now the removal revokes access.
+    assert_eq!(run(&rig, &script).await, [0]);
+    assert_eq!(run(&rig, &[GRANTS[5]]).await, [0; 0]);
+    assert_eq!(exported(&rig), before);
     rig.stop().await;
 }
 

@@ -1,6 +1,6 @@
 //! Tries all stages of startup scripts on a copy of the definitions, to find a failing restriction or an unsafe state before the first runs.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ferrymq_engine::Failure;
@@ -11,7 +11,7 @@ use ferrymq_mqsc::{
 use ferrymq_objects::{Action, Command, Definitions, DeleteKind, ObjectKind, QueueManager};
 use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
 
-use super::{Order, Refusal, StageResult, describe_missed, quoted};
+use super::{Order, Refusal, Rules, StageResult, describe_missed, number, quoted};
 use crate::commands::plan::is_unchanged;
 use crate::commands::{Executor, depth};
 use crate::engine_thread::handle::unexpected;
@@ -33,7 +33,7 @@ pub(crate) struct Forecast {
     pub(crate) left_open: Option<String>,
 }
 
-/// The refusals of the result are those of restrictions.
+/// The refusals of the result are those of restrictions, and of removals of records that must stay.
 ///
 /// # Errors
 /// The scripts are unsafe by definitions that may be out of date.
@@ -41,12 +41,19 @@ pub(super) async fn run(
     executor: &Executor<'_>,
     commands: &[String],
     replaced: &[String],
-    has_unread: bool,
+    rules: Rules,
 ) -> Result<StageResult, Failure> {
     // A node that has just started may be behind.
     let current = Box::pin(executor.server.host().metadata().current()).await;
     let (mut script, mut result) = (Script::new(executor.definitions()), StageResult::default());
+    let before = script
+        .before
+        .queue_managers
+        .get(executor.name())
+        .cloned()
+        .ok_or_else(unexpected)?;
     let restrictions = Restrictions::new(commands);
+    let mut last_separator = 0;
     for (position, text) in (0..).zip(commands) {
         let Ok(statement) = parse(text) else { continue };
         let is_alone = matches!(Box::pin(executor.order(text)).await?, Order::Alone);
@@ -57,17 +64,41 @@ pub(super) async fn run(
             .cloned()
             .ok_or_else(unexpected)?;
         if is_alone {
+            last_separator = position;
             script.separate(text, &statement);
         }
-        if let Err(answer) = Box::pin(script.add(executor, &objects, &statement)).await
-            && restrictions.is_missed(&objects, text, answer.reason)
-        {
-            result
-                .missed
-                .get_or_insert_with(|| describe_missed(text, &answer));
+        if result.refusals.contains_key(&position) {
+            continue;
+        }
+        let mut withheld = BTreeMap::new();
+        if let Err(answer) = Box::pin(script.add(executor, &objects, &statement)).await {
+            withheld = restrictions.withheld(&before, text, answer.reason);
+            if restrictions.is_missed(&objects, text, answer.reason)
+                || (rules.is_strict && !withheld.is_empty())
+            {
+                result
+                    .missed
+                    .get_or_insert_with(|| describe_missed(text, &answer));
+                result
+                    .refusals
+                    .insert(position, Refusal::new(answer.reason, answer.lines));
+            }
+        } else if matches!(
+            statement,
+            Statement::Delete {
+                kind: DeleteKind::Kind(ObjectKind::LocalQueue),
+                ..
+            }
+        ) {
+            // If it fails after all, the removals of earlier stages cannot be taken back.
+            withheld = restrictions.withheld(&before, text, ReasonCode::Q_NOT_EMPTY);
+            withheld.retain(|other, _| number(*other) < last_separator);
+        }
+        // With `strict`, a failed deletion ends the scripts.
+        for (other, it) in withheld.into_iter().filter(|_| !rules.is_strict) {
             result
                 .refusals
-                .insert(position, Refusal::new(answer.reason, answer.lines));
+                .insert(number(other), Refusal::new(it.reason, it.lines));
         }
         if is_alone && statement.action().is_some() {
             script.separate(text, &statement);
@@ -79,7 +110,7 @@ pub(super) async fn run(
         executor.name().clone(),
         executor.local.handle.is_replicated(),
     );
-    let is_incomplete = has_unread || result.missed.is_some();
+    let is_incomplete = rules.has_unread || result.missed.is_some();
     let actions = replaced.iter().filter_map(|it| parse(it).ok()?.action());
     script.replaced = actions.flat_map(|it| executor.command(it)).collect();
     let forecast =

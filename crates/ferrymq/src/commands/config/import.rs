@@ -4,12 +4,11 @@ mod execution;
 mod restrictions;
 mod stages;
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
 use ferrymq_conversion::text_file::Syntax;
 use ferrymq_mqsc::{
-    Product, Rehearsal, Restrictions, ScriptCommand, Statement, Translated, Verdict, newly_exposed,
+    Judgement, Product, Rehearsal, Restrictions, Statement, Translated, Verdict, newly_exposed,
     read_script, translate,
 };
 use serde::Serialize;
@@ -19,8 +18,9 @@ use crate::cli::Origin;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
 use execution::Execution;
+use restrictions::Forecast;
 
-const UNFINISHED: &str = "the file may be partly imported; `config diff` shows the rest, and channels that it stopped need a START";
+const UNFINISHED: &str = "the file may be partly imported; check which commands have run, and run the rest, including any MOVE and START";
 
 #[derive(Debug, Serialize)]
 struct ImportDocument {
@@ -73,8 +73,12 @@ pub(super) async fn run(
         definitions = found;
         target = Some((connected, version));
     }
-    let mut steps = steps(from, &text, &definitions)?;
-    let (script, texts) = without_redundant_removals(&mut steps, &definitions);
+    let steps = steps(from, &text, &definitions)?;
+    let script = Vec::from_iter(steps.iter().filter_map(|step| match step {
+        Translated::Command { command, .. } => Some(command.clone()),
+        Translated::Left { .. } => None,
+    }));
+    let texts = Vec::from_iter(script.iter().map(|it| it.text.clone()));
     let restrictions = Restrictions::new(&texts);
     let node = match &target {
         Some((connected, _)) => {
@@ -82,14 +86,14 @@ pub(super) async fn run(
         }
         None => restrictions::NodeCheck::default(),
     };
-    let missed = match from {
-        Origin::Ibm => restrictions::missed(node.refusals, &definitions, &script, &restrictions),
-        Origin::Activemq | Origin::Artemis => BTreeMap::new(),
+    let forecast = match from {
+        Origin::Ibm => restrictions::forecast(node.refusals, &definitions, &script, &restrictions),
+        Origin::Activemq | Origin::Artemis => Forecast::default(),
     };
-    target.take_if(|_| !missed.is_empty());
+    target.take_if(|_| !forecast.missed.is_empty());
     let original = definitions.clone();
-    let (mut lines, statements) = judge(from, steps, &mut definitions, &missed);
-    let mut cancellation = (!missed.is_empty()).then_some(
+    let (mut lines, statements) = judge(from, steps, &mut definitions, &forecast);
+    let mut cancellation = (!forecast.missed.is_empty()).then_some(
         "nothing is imported while a command that controls access fails; correct or remove it",
     );
     let mut execution = None;
@@ -116,6 +120,7 @@ pub(super) async fn run(
     }
     // For Ctrl-C and a timeout.
     invocation.done = execution.as_ref().map(|_| UNFINISHED.to_owned());
+    let mut printed = Ok(());
     for (position, line) in lines.iter_mut().enumerate() {
         if let Some(execution) = &mut execution
             && let Some(why) = execution
@@ -126,14 +131,8 @@ pub(super) async fn run(
             refuse(line, why);
         }
         if invocation.output.is_text() {
-            let (differences, others): (Vec<_>, _) = std::mem::take(&mut line.remarks)
-                .into_iter()
-                .partition(|remark| remark.starts_with("differs in "));
-            line.remarks = others;
-            invocation.output.line(&line.text())?;
-            for difference in differences {
-                invocation.output.line(&format!("{:21}{difference}", ""))?;
-            }
+            // A closed pipe must not end the import half way.
+            printed = printed.and_then(|()| print(invocation, line));
         }
     }
     invocation.done = None;
@@ -148,32 +147,20 @@ pub(super) async fn run(
     if let Some(remark) = cancellation {
         invocation.output.remark(remark);
     }
+    printed?;
     finish(invocation, lines, dry_run, cancellation.is_some())
 }
 
-/// Returns the commands and their texts. Those that are left out keep their positions, and their text in the report.
-fn without_redundant_removals(
-    steps: &mut [Translated],
-    before: &Rehearsal,
-) -> (Vec<ScriptCommand>, Vec<String>) {
-    let mut commands = Vec::from_iter(steps.iter_mut().filter_map(|step| match step {
-        Translated::Command { command, remarks } => Some((command, remarks)),
-        Translated::Left { .. } => None,
-    }));
-    let mut texts = Vec::from_iter(commands.iter().map(|(it, _)| it.text.clone()));
-    for position in Restrictions::new(&texts).redundant_removals(before.queue_manager()) {
-        if let Some(((command, remarks), text)) =
-            commands.get_mut(position).zip(texts.get_mut(position))
-        {
-            *text = Statement::End.to_string();
-            command.statement = Ok(Statement::End);
-            remarks.push("the record is deleted only together with its queue".to_owned());
-        }
+fn print(invocation: &mut Invocation, line: &mut LineDocument) -> Result<(), Failure> {
+    let (differences, others): (Vec<_>, _) = std::mem::take(&mut line.remarks)
+        .into_iter()
+        .partition(|remark| remark.starts_with("differs in "));
+    line.remarks = others;
+    invocation.output.line(&line.text())?;
+    for difference in differences {
+        invocation.output.line(&format!("{:21}{difference}", ""))?;
     }
-    (
-        commands.into_iter().map(|(it, _)| it.clone()).collect(),
-        texts,
-    )
+    Ok(())
 }
 
 fn refuse(line: &mut LineDocument, why: String) {
@@ -185,18 +172,22 @@ fn judge(
     from: Origin,
     steps: Vec<Translated>,
     definitions: &mut Rehearsal,
-    missed: &BTreeMap<usize, Vec<String>>,
+    forecast: &Forecast,
 ) -> (Vec<LineDocument>, Vec<Option<Statement>>) {
     let judged = steps
         .into_iter()
         .enumerate()
         .map(|(position, step)| match step {
             Translated::Command { command, remarks } => {
-                let mut judgement = definitions.judge(&command);
-                if let Some(answer) = missed.get(&position) {
-                    if !answer.is_empty() {
-                        (judgement.verdict, judgement.remarks) = (Verdict::Wrong, answer.clone());
-                    }
+                let mut judgement = match forecast.refused.get(&position) {
+                    Some(answer) => Judgement {
+                        line: command.line,
+                        verdict: Verdict::Wrong,
+                        remarks: answer.clone(),
+                    },
+                    None => definitions.judge(&command),
+                };
+                if forecast.missed.contains(&position) {
                     judgement.remarks.insert(0, "it controls access".to_owned());
                 }
                 if judgement.verdict != Verdict::Wrong {
@@ -209,7 +200,7 @@ fn judge(
                 };
                 let statement = command.statement.ok().filter(|it| {
                     matches!(judgement.verdict, Verdict::Accepted | Verdict::Ignored)
-                        && !matches!(it, Statement::NotSupported { .. } | Statement::End)
+                        && !matches!(it, Statement::NotSupported { .. })
                 });
                 (LineDocument::new(judgement, text), statement)
             }

@@ -177,6 +177,11 @@ impl Runner {
                 .any(|it| attribute(it, "STATUS") == Some("STOPPED")))
     }
 
+    /// Removes every pending command that equals `statement`.
+    pub(super) fn withdraw(&mut self, statement: &Statement) {
+        self.pending.retain(|it| it != statement);
+    }
+
     /// Whether the next command has already run, in one request with the previous one.
     pub(super) fn is_ahead(&self) -> bool {
         !self.answers.is_empty()

@@ -19,7 +19,7 @@ pub(super) struct Execution<'a> {
     stages: VecDeque<Stage>,
     /// With the commands that have succeeded.
     reached: Rehearsal,
-    /// The refusal, if any, of each command of the current stage.
+    /// The refusal, if any, of each command of the current stage, and of those that are withheld.
     results: BTreeMap<usize, Option<String>>,
     /// The channels that the import has stopped.
     stopped: BTreeSet<ChannelName>,
@@ -105,19 +105,22 @@ impl<'a> Execution<'a> {
             self.stopped.insert(name.clone());
         }
         let (reason, why) = self.runner.next_refusal(invocation).await?.unzip();
-        self.is_cancelled |= reason.is_some_and(|it| self.is_missed(statement, it));
+        if let Some(reason) = reason {
+            self.note_refusal(statement, reason);
+        }
         Ok(why)
     }
 
     /// Repeats the plan without its refused commands, unless one is a restriction.
     async fn run_stage(&mut self, invocation: &Invocation, stage: Stage) -> Result<(), Failure> {
         let script = self.script;
-        let mut rest = Vec::from_iter(
-            stage
-                .iter()
-                .filter_map(|it| Some((*it, script.get(*it)?.as_ref()?))),
-        );
-        while let Some(&(first, _)) = rest.first().filter(|_| !self.is_cancelled) {
+        while !self.is_cancelled {
+            let open = stage.iter().filter(|it| !self.results.contains_key(it));
+            let rest =
+                Vec::from_iter(open.filter_map(|it| Some((*it, script.get(*it)?.as_ref()?))));
+            let Some(&(first, _)) = rest.first() else {
+                break;
+            };
             let statements = Vec::from_iter(rest.iter().map(|(_, it)| *it));
             let Some(mut refusals) = self.runner.run_as_plan(invocation, &statements).await? else {
                 self.results.insert(first, Some(NO_PLANS.to_owned()));
@@ -129,21 +132,24 @@ impl<'a> Execution<'a> {
                     .extend(rest.iter().map(|(position, _)| (*position, None)));
                 break;
             }
-            for (index, (position, statement)) in std::mem::take(&mut rest).into_iter().enumerate()
-            {
+            for (index, (position, statement)) in rest.into_iter().enumerate() {
                 if let Some((reason, why)) = refusals.remove(&index) {
-                    self.is_cancelled |= self.is_missed(statement, reason);
+                    self.note_refusal(statement, reason);
                     self.results.insert(position, Some(why));
-                } else {
-                    rest.push((position, statement));
                 }
             }
         }
         Ok(())
     }
 
-    fn is_missed(&self, statement: &Statement, reason: ReasonCode) -> bool {
-        self.restrictions
-            .is_missed(self.reached.queue_manager(), &statement.to_string(), reason)
+    fn note_refusal(&mut self, statement: &Statement, reason: ReasonCode) {
+        let (objects, command) = (self.reached.queue_manager(), statement.to_string());
+        self.is_cancelled |= self.restrictions.is_missed(objects, &command, reason);
+        for (position, answer) in self.restrictions.withheld(objects, &command, reason) {
+            if let Some(Some(removal)) = self.script.get(position) {
+                self.runner.withdraw(removal);
+                self.results.insert(position, Some(answer.lines.join(" ")));
+            }
+        }
     }
 }

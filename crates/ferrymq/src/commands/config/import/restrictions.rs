@@ -18,25 +18,44 @@ pub(super) struct NodeCheck {
     pub(super) takes_plans: bool,
 }
 
-/// Returns their positions, each with the cause if that is among the node's `refusals`.
-pub(super) fn missed(
+/// The failures that are known before the first command runs, by position.
+#[derive(Default)]
+pub(super) struct Forecast {
+    /// The restrictions that fail.
+    pub(super) missed: BTreeSet<usize>,
+    /// The causes that a rehearsal cannot find. These commands are not sent.
+    pub(super) refused: BTreeMap<usize, Vec<String>>,
+}
+
+pub(super) fn forecast(
     mut refusals: BTreeMap<usize, (ReasonCode, Vec<String>)>,
     before: &Rehearsal,
     script: &[ScriptCommand],
     restrictions: &Restrictions<'_>,
-) -> BTreeMap<usize, Vec<String>> {
-    let (mut definitions, mut missed) = (before.clone(), BTreeMap::new());
+) -> Forecast {
+    let (mut definitions, mut forecast) = (before.clone(), Forecast::default());
     for (position, command) in script.iter().enumerate() {
         let (reason, answer) = refusals
             .remove(&position)
             .unwrap_or_else(|| (rehearse(&mut definitions, command), Vec::new()));
-        if reason != ReasonCode::NONE
-            && restrictions.is_missed(definitions.queue_manager(), &command.text, reason)
-        {
-            missed.insert(position, answer);
+        if reason == ReasonCode::NONE {
+            continue;
         }
+        if restrictions.is_missed(definitions.queue_manager(), &command.text, reason) {
+            forecast.missed.insert(position);
+        } else if !answer.is_empty() && reason != ReasonCode::Q_NOT_EMPTY {
+            // The node has not seen the script's other commands, such as a STOP that frees the object.
+            continue;
+        }
+        let withheld = restrictions.withheld(before.queue_manager(), &command.text, reason);
+        forecast
+            .refused
+            .extend(withheld.into_iter().map(|(other, it)| (other, it.lines)));
+        forecast
+            .refused
+            .extend((!answer.is_empty()).then_some((position, answer)));
     }
-    missed
+    forecast
 }
 
 fn rehearse(definitions: &mut Rehearsal, command: &ScriptCommand) -> ReasonCode {
