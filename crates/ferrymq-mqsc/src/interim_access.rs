@@ -107,10 +107,9 @@ impl<'a> InterimAccess<'a> {
                         attributes,
                         old.map(KeptObject::settings).unwrap_or_default(),
                     )
-                } else if let Some(old) = queue(before, &(AuthorityObject::Queue, name.clone()))
-                    .filter(|_| kind.is_queue())
-                {
-                    (attributes, old.settings())
+                } else if kind.is_queue() {
+                    let old = queue(before, &(AuthorityObject::Queue, name.clone()));
+                    (attributes, old.map(Queue::settings).unwrap_or_default())
                 } else {
                     return;
                 }

@@ -130,7 +130,8 @@ impl<'a> Restrictions<'a> {
         };
         let is_unknown = UNKNOWN.contains(&reason);
         let is_other_kind = reason == mqrccf::OBJECT_WRONG_TYPE;
-        if !controls_access(command) || is_for_clients(&clauses) {
+        let deletes_object = matches!(parse(command), Ok(Statement::Delete { .. }));
+        if deletes_object || !controls_access(command) || is_for_clients(&clauses) {
             // A deletion with a syntax error never runs, so no answer to it can withhold other commands.
             return parse(command).is_err() && !self.withheld(objects, command, reason).is_empty();
         }
@@ -235,7 +236,7 @@ impl<'a> Restrictions<'a> {
         let answer = || {
             not_run(
                 format!(
-                    "Not run, because the record protects {name}, which still exists. Delete that first, or run this command alone."
+                    "Not run, because the record protects {name} until that is deleted. Run this command after a successful DELETE, or alone."
                 ),
                 mqrccf::COMMAND_FAILED,
             )
@@ -243,35 +244,43 @@ impl<'a> Restrictions<'a> {
         positions.into_iter().map(|it| (it, answer())).collect()
     }
 
-    /// The removals of the records that now decide for an object, where the script would leave their user or group more authority.
+    /// The removals of deciding records that leave their user or group more authority on an object, and revoke no reading.
     fn opening_removals(
         &self,
         objects: &QueueManager,
         kind: AuthorityObject,
         name: &str,
     ) -> Vec<usize> {
-        let (mut after, adapted) = (objects.clone(), QueueName::mq_form(name));
-        let records = self.summary().records.iter();
-        let mut changes =
+        let (records, adapted) = (self.summary().records.iter(), QueueName::mq_form(name));
+        let changes =
             Vec::from_iter(records.filter(|(_, it, ..)| it.covers(name) || it.covers(&adapted)));
-        for (_, profile, entity, change) in &changes {
-            let mut records = after.authorities.get(profile).cloned().unwrap_or_default();
-            let old = records.remove(entity).unwrap_or_default();
-            if let AuthorityChange::Set { add, remove } = change {
-                records.insert(entity.clone(), &(&old - remove) | add);
+        let finally_allowed = |user: &Entity, omitted: Option<usize>| {
+            let mut after = objects.clone();
+            for (_, profile, entity, change) in changes.iter().filter(|it| Some(it.0) != omitted) {
+                let mut records = after.authorities.get(profile).cloned().unwrap_or_default();
+                let old = records.remove(entity).unwrap_or_default();
+                if let AuthorityChange::Set { add, remove } = change {
+                    records.insert(
+                        entity.clone(),
+                        old.difference(remove).chain(add).copied().collect(),
+                    );
+                }
+                after.authorities.insert(profile.clone(), records);
             }
-            after.authorities.insert(profile.clone(), records);
-        }
-        changes.retain(|(_, profile, entity, change)| {
-            let (profiles, old) = deciding(objects, entity, kind, name);
+            deciding(&after, user, kind, name).1
+        };
+        let removals = changes.iter().filter(|(_, profile, entity, change)| {
             *change == AuthorityChange::Delete
-                && profiles.contains(&profile)
-                && !deciding(&after, entity, kind, name).1.is_subset(&old)
+                && deciding(objects, entity, kind, name).0.contains(&profile)
         });
-        changes
-            .into_iter()
-            .map(|(position, ..)| *position)
-            .collect()
+        let opening = removals.filter(|(position, _, entity, _)| {
+            let [removed, kept] = [None, Some(*position)].map(|it| finally_allowed(entity, it));
+            let revokes_reading = kept
+                .difference(&removed)
+                .any(|it| matches!(it.type_word(), "BROWSE" | "GET" | "SUB"));
+            !(removed.is_subset(&kept) || revokes_reading)
+        });
+        opening.map(|(position, ..)| *position).collect()
     }
 
     fn summary(&self) -> &Summary {

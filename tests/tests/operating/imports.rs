@@ -51,5 +51,26 @@ fn regression_an_import_overwrites_only_its_own_changes() {
 #[test]
 fn regression_an_import_finishes_although_its_reader_leaves() {
     let script = "head -1; ferrymq mqsc -e 'DISPLAY QLOCAL(OURS) MAXDEPTH'";
-    assert_has(&shell::run(&Home::new(), &format!("{NODE}{LONG_IMPORT}{script}")), "MAXDEPTH(2)");
+    assert_has(
+        &shell::run(&Home::new(), &format!("{NODE}{LONG_IMPORT}{script}")),
+        "MAXDEPTH(2)",
+    );
+}
+
+#[test]
+fn regression_an_import_follows_the_real_result_of_a_move() {
+    let script = r#"
+        record="AUTHREC PROFILE(A) OBJTYPE(QUEUE) GROUP('readers')"
+        echo "DEFINE QLOCAL(A); DEFINE QLOCAL(B); SET $record AUTHADD(GET)" >start.mqsc; serve
+        ferrymq put A kept
+        import() { echo "$1" >script; ferrymq config import --from ibm script; }
+        import "MOVE QLOCAL(A) TOQLOCAL(NONE); DELETE QLOCAL(A) PURGE; DELETE $record" && exit 1
+        [ $(ferrymq config export | grep -c readers) = 0 ]
+        import 'MOVE QLOCAL(A) TOQLOCAL(B); ALTER QLOCAL(A) USAGE(XMITQ)'
+        ferrymq get B
+    "#;
+    assert_has(
+        &shell::run(&Home::new(), &format!("{NODE}{script}")),
+        "kept",
+    );
 }

@@ -238,6 +238,7 @@ fn regression_a_queue_is_restricted_before_messages_are_redirected_to_it() {
         ("ALTER SUB(S) DEST(OPEN)", false),
         ("DEFINE SUB(NEW) TOPICSTR('s') DEST(OPEN)", false),
         ("ALTER QMGR DEADQ(OPEN)", false),
+        ("DEFINE QALIAS(NEW) TARGET(OPEN)", false),
         ("ALTER QLOCAL(PAY.EU) BOQNAME(OPEN)", false),
         ("ALTER QREMOTE(R) XMITQ(OPEN)", false),
         ("DEFINE QALIAS(SAME) TARGET(OPEN) REPLACE", true),

@@ -94,10 +94,10 @@ impl Refusal {
 
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct StageResult {
-    /// The commands of the stage. 0 if it is to be sent again: without the refused commands, or with `TYPE(ADD)` for a `MOVE` that has found its target empty.
+    /// The commands of the stage. 0 for a `MOVE` that has found its target empty, and is to be sent again with `TYPE(ADD)`.
     #[prost(uint32, tag = "1")]
     pub(crate) length: u32,
-    /// By position.
+    /// By position. Commands of later stages that are among them must not run.
     #[prost(btree_map = "uint32, message", tag = "2")]
     pub(crate) refusals: BTreeMap<u32, Refusal>,
     /// Describes the first restriction that has failed. It keeps back the rest of its stage.
@@ -168,7 +168,10 @@ pub(crate) async fn run_stage(
     let objects = local.handle.objects();
     let restrictions = Restrictions::new(commands);
     let missed = |position: usize, it: &Answer| {
-        let command = commands.get(position).filter(|_| !rules.is_strict)?;
+        let is_withheld = it.lines.iter().any(|line| line.starts_with("FMQ8317E"));
+        let command = commands
+            .get(position)
+            .filter(|_| !(rules.is_strict || is_withheld))?;
         restrictions
             .is_missed(&objects, command, it.reason)
             .then(|| describe_missed(command, it))
@@ -183,29 +186,26 @@ pub(crate) async fn run_stage(
         is_interruption(it.reason)
             || (rules.is_fatal(it.reason) && rules.is_failure(commands.get(position), it.reason))
             || missed(position, it).is_some()
-            || !withheld(position, it).is_empty()
     };
-    let (mut length, mut refusals) = executor.run_stage(commands, &is_fatal).boxed().await?;
+    let (length, mut refusals) = executor
+        .run_stage(commands, &is_fatal, &withheld)
+        .boxed()
+        .await?;
     if let Some((_, it)) = refusals.iter().find(|(_, it)| is_interruption(it.reason)) {
         return Err(it.reason.into());
     }
     if !refusals.is_empty() && !local.handle.await_earlier_jobs().await {
         return Err(stopping());
     }
-    let removals = Vec::from_iter(
-        refusals
-            .iter()
-            .flat_map(|(position, it)| withheld(*position, it)),
-    );
-    if !removals.is_empty() {
-        refusals.retain(|(position, it)| !withheld(*position, it).is_empty());
-        length = 0;
-    }
+    let removals = refusals
+        .iter()
+        .flat_map(|(position, it)| withheld(*position, it));
+    let of_later_stages = Vec::from_iter(removals.filter(|(it, _)| *it >= length));
     let missed = refusals
         .iter()
         .find_map(|(position, it)| missed(*position, it));
     refusals.retain(|(position, it)| rules.is_failure(commands.get(*position), it.reason));
-    refusals.extend(removals);
+    refusals.extend(of_later_stages);
     let refusals = refusals
         .into_iter()
         .map(|(position, it)| (number(position), Refusal::new(it.reason, it.lines)));
@@ -260,6 +260,7 @@ impl Executor<'_> {
         &self,
         commands: &[String],
         is_fatal: &(impl Fn(usize, &Answer) -> bool + Sync),
+        withheld: &(impl Fn(usize, &Answer) -> BTreeMap<usize, Answer> + Sync),
     ) -> Result<(usize, Refusals), Failure> {
         if let Some(Ok(Statement::MoveQueue {
             from,
@@ -284,7 +285,7 @@ impl Executor<'_> {
                 break;
             }
         }
-        let applied = Box::pin(self.apply_accepted(&planned, is_fatal)).await;
+        let applied = Box::pin(self.apply_accepted(&planned, is_fatal, withheld)).await;
         let mut refusals = applied.map_err(|error| error.reason)?;
         let mut has_ended = refusals
             .iter()

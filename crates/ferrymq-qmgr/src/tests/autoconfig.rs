@@ -432,6 +432,7 @@ async fn regression_a_queue_that_stays_keeps_the_record_that_closes_it() {
         script,
         [script[1], script[0]],
         ["DELETE QLOCAL(PRIVATE) PURGE", script[1]],
+        ["DELETE QLOCAL(PRIVATE) AUTHREC(NO)", script[1]],
     ] {
         let paired = [
             "ALTER QLOCAL(Q) GET(DISABLED)",
@@ -446,12 +447,16 @@ async fn regression_a_queue_that_stays_keeps_the_record_that_closes_it() {
     let early = [script[1], "MOVE QLOCAL(PRIVATE) TOQLOCAL(NONE)", script[0]];
     assert_eq!(run(&rig, &early).await, [0, 1, 2]);
     assert_eq!(exported(&rig), before);
-    let grant = "SET AUTHREC OBJTYPE(QUEUE) PROFILE(PRIVATE) PRINCIPAL('eve') AUTHADD(GET,PUT)";
-    assert_eq!(run(&rig, &[grant]).await, [0; 0]);
-    // Now the removal revokes access.
-    assert_eq!(run(&rig, &script).await, [0]);
+    // These removals revoke BROWSE, although eve also gains GET or PUT.
+    let [browse, put] = ["BROWSE", "PUT"].map(|it| GRANTS[5].replace("NONE", it));
+    for last in [put.as_str(), "PING QMGR"] {
+        assert_eq!(run(&rig, &[&browse]).await, [0; 0]);
+        assert_eq!(run(&rig, &[script[0], script[1], last]).await, [0]);
+    }
     assert_eq!(run(&rig, &[GRANTS[5]]).await, [0; 0]);
     assert_eq!(exported(&rig), before);
+    assert_eq!(rig.drain("PRIVATE").await.len(), 1);
+    assert_eq!(run(&rig, &[script[1], script[0]]).await, [0; 0]);
     rig.stop().await;
 }
 

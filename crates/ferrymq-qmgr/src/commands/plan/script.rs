@@ -18,22 +18,24 @@ use crate::error::call_error_with;
 const CONFLICTS_MAX: usize = 64;
 
 impl Executor<'_> {
-    /// Applies the commands that are not refused, or none if a refusal `is_fatal`. Returns the refusals.
+    /// Applies the commands that are not refused, or none if a refusal `is_fatal`. Returns the refusals, with those of the commands that are `withheld` after another.
     pub(in crate::commands) async fn apply_accepted(
         &self,
         commands: &Subset,
         is_fatal: &(impl Fn(usize, &Answer) -> bool + Sync),
+        withheld: &(impl Fn(usize, &Answer) -> BTreeMap<usize, Answer> + Sync),
     ) -> Result<Refusals, CallError> {
         if commands.positions.is_empty() {
             return Ok(Vec::new());
         }
         let (mut excluded, mut conflicts) = (BTreeMap::new(), 0..CONFLICTS_MAX);
         loop {
-            let refusals = match Box::pin(self.try_accepted(commands, &excluded, is_fatal)).await {
-                Ok(refusals) => return Ok(refusals),
-                Err(Failure::Whole(error)) => return Err(error),
-                Err(Failure::Refused(refusals)) => refusals,
-            };
+            let refusals =
+                match Box::pin(self.try_accepted(commands, &excluded, is_fatal, withheld)).await {
+                    Ok(refusals) => return Ok(refusals),
+                    Err(Failure::Whole(error)) => return Err(error),
+                    Err(Failure::Refused(refusals)) => refusals,
+                };
             // Each attempt that excludes no further command counts as a conflict.
             let conflict = refusals.iter().find(|(position, it)| {
                 it.reason == ReasonCode::CHANGED_MEANWHILE || excluded.contains_key(position)
@@ -52,6 +54,7 @@ impl Executor<'_> {
         commands: &Subset,
         excluded: &BTreeMap<usize, Answer>,
         is_fatal: &(impl Fn(usize, &Answer) -> bool + Sync),
+        withheld: &(impl Fn(usize, &Answer) -> BTreeMap<usize, Answer> + Sync),
     ) -> Result<Refusals, Failure> {
         // A node that has just started may be behind.
         let current = Box::pin(self.server.host().metadata().current()).await;
@@ -65,6 +68,14 @@ impl Executor<'_> {
             .partition(|(position, _)| checked.needs.positions.binary_search(position).is_ok());
         let mut refused = excluded.clone();
         refused.extend(candidates.renumber(early));
+        let dependent = refused
+            .iter()
+            .flat_map(|(position, it)| withheld(*position, it));
+        Failure::unless_empty(
+            dependent
+                .filter(|(it, _)| !excluded.contains_key(it))
+                .collect(),
+        )?;
         let accepted = commands.without(&refused);
         let may_apply = !refused.iter().any(|(position, it)| is_fatal(*position, it));
         if let Err(error) = current {
@@ -82,10 +93,23 @@ impl Executor<'_> {
                     .get(index)
                     .is_some_and(|it| is_fatal(*it, answer))
             };
-            let failed = match Box::pin(accepted.call(self).commit(checked, &is_fatal)).await {
-                Err(Failure::Refused(late)) => Err(Failure::Refused(accepted.renumber(late))),
-                other => other,
+            let withheld = |index: usize, answer: &Answer| {
+                let found = accepted
+                    .positions
+                    .get(index)
+                    .into_iter()
+                    .flat_map(|it| withheld(*it, answer));
+                found
+                    .filter_map(|(position, it)| {
+                        Some((accepted.positions.binary_search(&position).ok()?, it))
+                    })
+                    .collect()
             };
+            let failed =
+                match Box::pin(accepted.call(self).commit(checked, &is_fatal, &withheld)).await {
+                    Err(Failure::Refused(late)) => Err(Failure::Refused(accepted.renumber(late))),
+                    other => other,
+                };
             refused.extend(accepted.renumber(failed?));
         }
         for (position, command) in commands.numbered() {
@@ -104,6 +128,7 @@ impl PlanCall<'_> {
         &self,
         checked: Checked,
         is_fatal: &(impl Fn(usize, &Answer) -> bool + Sync),
+        withheld: &(impl Fn(usize, &Answer) -> BTreeMap<usize, Answer> + Sync),
     ) -> Result<Refusals, Failure> {
         let obstacle = if checked.after.command_version < Command::VERSION_OF_PLANS {
             "the upgrade is not confirmed"
@@ -123,7 +148,7 @@ impl PlanCall<'_> {
         if self.commands.len() > 1 && (cluster.is_some() || self.local.handle.is_replicated()) {
             warn!(id = "FMQ9104W", qmgr = %self.local.handle.name(), "the definitions of the startup scripts take effect one by one, because {obstacle}");
         }
-        Box::pin(self.run_one_by_one(is_fatal)).await
+        Box::pin(self.run_one_by_one(is_fatal, withheld)).await
     }
 
     /// Returns whether the commands change no definition. They then only have their effects on messages.
@@ -140,20 +165,32 @@ impl PlanCall<'_> {
     async fn run_one_by_one(
         &self,
         is_fatal: &(impl Fn(usize, &Answer) -> bool + Sync),
+        withheld: &(impl Fn(usize, &Answer) -> BTreeMap<usize, Answer> + Sync),
     ) -> Result<Refusals, Failure> {
         let mut answers = Vec::with_capacity(self.commands.len());
-        let mut guard = ScriptGuard::default();
+        let (mut guard, mut skipped) = (ScriptGuard::default(), BTreeMap::new());
         // An application can make a deletion fail after its check.
         let parts = self.commands.split_inclusive(|it| deletes(it));
         for some in Vec::from_iter(parts.flat_map(|it| it.chunks(PROPOSED_TOGETHER_MAX))) {
             let mut has_ended = false;
-            let batch = run_all(self.server, self.local, some, self.who, None, self.seen);
-            for (command, answer) in some.iter().zip(Box::pin(batch).await) {
+            let wanted = (answers.len()..)
+                .zip(some)
+                .filter(|(it, _)| !skipped.contains_key(it));
+            let wanted = Vec::from_iter(wanted.map(|(_, it)| it.clone()));
+            let batch = run_all(self.server, self.local, &wanted, self.who, None, self.seen);
+            let mut batch = Box::pin(batch).await.into_iter();
+            for command in some {
+                let Some(answer) = skipped.remove(&answers.len()).or_else(|| batch.next()) else {
+                    break;
+                };
                 guard.note(command, answer.reason, &answer.lines);
                 if guard.is_interrupted() {
                     return Err(Failure::whole(answer.reason, answer.lines.join(" ")));
                 }
-                has_ended |= !answer.is_done() && is_fatal(answers.len(), &answer);
+                if !answer.is_done() {
+                    has_ended |= is_fatal(answers.len(), &answer);
+                    skipped.extend(withheld(answers.len(), &answer));
+                }
                 answers.push(answer);
             }
             if has_ended {

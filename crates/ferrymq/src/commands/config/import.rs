@@ -11,6 +11,7 @@ use ferrymq_mqsc::{
     Judgement, Product, Rehearsal, Restrictions, Statement, Translated, Verdict, newly_exposed,
     read_script, translate,
 };
+use ferrymq_objects::AuthorityChange;
 use serde::Serialize;
 
 use super::{LineDocument, read_text, rehearsal};
@@ -174,6 +175,7 @@ fn judge(
     definitions: &mut Rehearsal,
     forecast: &Forecast,
 ) -> (Vec<LineDocument>, Vec<Option<Statement>>) {
+    let original = definitions.clone();
     let judged = steps
         .into_iter()
         .enumerate()
@@ -187,6 +189,19 @@ fn judge(
                     },
                     None => definitions.judge(&command),
                 };
+                // The record may remain, if the deletion of its queue fails. So the node decides.
+                if judgement.verdict == Verdict::Wrong
+                    && !forecast.refused.contains_key(&position)
+                    && matches!(
+                        command.statement,
+                        Ok(Statement::ChangeAuthorities {
+                            change: AuthorityChange::Delete,
+                            ..
+                        })
+                    )
+                {
+                    judgement = original.clone().judge(&command);
+                }
                 if forecast.missed.contains(&position) {
                     judgement.remarks.insert(0, "it controls access".to_owned());
                 }

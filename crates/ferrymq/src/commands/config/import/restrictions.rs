@@ -85,12 +85,13 @@ pub(super) async fn ask_node(
             continue;
         };
         emptied.extend(emptied_queue(&statement));
-        let mut is_emptied = false;
-        if let Statement::Delete { name, purge, .. } = &mut statement {
-            (*purge, is_emptied) = (
-                false,
-                QueueName::new(name).is_ok_and(|it| emptied.contains(&it)),
-            );
+        let is_emptied = matches!(
+            &statement,
+            Statement::Define { name, .. } | Statement::Alter { name, .. } | Statement::Delete { name, .. }
+                if QueueName::new(name).is_ok_and(|it| emptied.contains(&it))
+        );
+        if let Statement::Delete { purge, .. } = &mut statement {
+            *purge = false;
         }
         if let Some(action) = statement.action() {
             if action.suited_to(Command::VERSION_OF_PLANS - 1).version()

@@ -54,7 +54,7 @@ pub(super) fn atomic_stages(
             (
                 position,
                 format!(
-                    "While this command runs, {exposed}. Put the later commands that change that access before this one."
+                    "While this command runs, {exposed}. Put restrictions before this command, and put grants and removals of records after it."
                 ),
             )
         };
