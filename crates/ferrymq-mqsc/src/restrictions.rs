@@ -236,7 +236,7 @@ impl<'a> Restrictions<'a> {
         let answer = || {
             not_run(
                 format!(
-                    "Not run, because the record protects {name} until that is deleted. Run this command after a successful DELETE, or alone."
+                    "Not run, because the record protects {name}, which had not been deleted. To remove the record anyway, run this command alone."
                 ),
                 mqrccf::COMMAND_FAILED,
             )
@@ -254,9 +254,12 @@ impl<'a> Restrictions<'a> {
         let (records, adapted) = (self.summary().records.iter(), QueueName::mq_form(name));
         let changes =
             Vec::from_iter(records.filter(|(_, it, ..)| it.covers(name) || it.covers(&adapted)));
-        let finally_allowed = |user: &Entity, omitted: Option<usize>| {
+        let finally_allowed = |user: &Entity, kept: Option<&AuthorityProfile>| {
             let mut after = objects.clone();
-            for (_, profile, entity, change) in changes.iter().filter(|it| Some(it.0) != omitted) {
+            for (_, profile, entity, change) in &changes {
+                if *change == AuthorityChange::Delete && kept == Some(profile) {
+                    continue;
+                }
                 let mut records = after.authorities.get(profile).cloned().unwrap_or_default();
                 let old = records.remove(entity).unwrap_or_default();
                 if let AuthorityChange::Set { add, remove } = change {
@@ -273,8 +276,8 @@ impl<'a> Restrictions<'a> {
             *change == AuthorityChange::Delete
                 && deciding(objects, entity, kind, name).0.contains(&profile)
         });
-        let opening = removals.filter(|(position, _, entity, _)| {
-            let [removed, kept] = [None, Some(*position)].map(|it| finally_allowed(entity, it));
+        let opening = removals.filter(|(_, profile, entity, _)| {
+            let [removed, kept] = [None, Some(profile)].map(|it| finally_allowed(entity, it));
             let revokes_reading = kept
                 .difference(&removed)
                 .any(|it| matches!(it.type_word(), "BROWSE" | "GET" | "SUB"));

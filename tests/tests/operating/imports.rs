@@ -66,6 +66,10 @@ fn regression_an_import_follows_the_real_result_of_a_move() {
         import() { echo "$1" >script; ferrymq config import --from ibm script; }
         import "MOVE QLOCAL(A) TOQLOCAL(NONE); DELETE QLOCAL(A) PURGE; DELETE $record" && exit 1
         [ $(ferrymq config export | grep -c readers) = 0 ]
+        planned="DEFINE CHANNEL(C) CHLTYPE(SVRCONN); SET CHLAUTH(C) TYPE(BLOCKUSER) USERLIST('eve')"
+        import "SET $record AUTHADD(GET)"
+        import "MOVE QLOCAL(A) TOQLOCAL(NONE); $planned; DELETE QLOCAL(A); DELETE $record" && exit 1
+        [ $(ferrymq config export | grep -c readers) = 0 ]
         import 'MOVE QLOCAL(A) TOQLOCAL(B); ALTER QLOCAL(A) USAGE(XMITQ)'
         ferrymq get B
     "#;

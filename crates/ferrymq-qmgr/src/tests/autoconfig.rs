@@ -444,6 +444,10 @@ async fn regression_a_queue_that_stays_keeps_the_record_that_closes_it() {
         assert_eq!(run(&rig, &paired).await, [1, 2, 3]);
         assert_eq!(exported(&rig), before);
     }
+    assert_eq!(
+        run(&rig, &[script[0], script[1], script[1]]).await,
+        [0, 1, 2]
+    );
     let early = [script[1], "MOVE QLOCAL(PRIVATE) TOQLOCAL(NONE)", script[0]];
     assert_eq!(run(&rig, &early).await, [0, 1, 2]);
     assert_eq!(exported(&rig), before);

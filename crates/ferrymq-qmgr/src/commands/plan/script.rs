@@ -76,8 +76,19 @@ impl Executor<'_> {
                 .filter(|(it, _)| !excluded.contains_key(it))
                 .collect(),
         )?;
-        let accepted = commands.without(&refused);
         let may_apply = !refused.iter().any(|(position, it)| is_fatal(*position, it));
+        // A deletion that runs singly may yet fail, and later commands then find its object and records.
+        if may_apply
+            && obstacle(&checked).is_some()
+            && let Some((deletion, _)) = commands
+                .numbered()
+                .find(|(position, it)| deletes(it) && !refused.contains_key(position))
+        {
+            refused.retain(|position, it| {
+                *position < deletion || it.reason != ReasonCode::UNKNOWN_OBJECT_NAME
+            });
+        }
+        let accepted = commands.without(&refused);
         if let Err(error) = current {
             // After a power cut, the first node has no majority, and its unchanged scripts must still start their channels.
             if !(may_apply && late.is_empty() && accepted.call(self).skip_unchanged(&checked).await)
@@ -130,11 +141,7 @@ impl PlanCall<'_> {
         is_fatal: &(impl Fn(usize, &Answer) -> bool + Sync),
         withheld: &(impl Fn(usize, &Answer) -> BTreeMap<usize, Answer> + Sync),
     ) -> Result<Refusals, Failure> {
-        let obstacle = if checked.after.command_version < Command::VERSION_OF_PLANS {
-            "the upgrade is not confirmed"
-        } else if matches!(checked.entry, Err(ProposeError::TooLarge { .. })) {
-            "they exceed the size of a plan"
-        } else {
+        let Some(obstacle) = obstacle(&checked) else {
             drop(checked);
             self.log_warnings(&self.apply(&self.local.handle.ended()).await?);
             return Ok(Vec::new());
@@ -205,6 +212,17 @@ impl PlanCall<'_> {
         for remark in remarks.iter().filter(|it| it.id.ends_with('W')) {
             warn!(id = "FMQ9106W", qmgr = %self.local.handle.name(), "startup scripts: {remark}");
         }
+    }
+}
+
+/// Why the commands cannot be one plan.
+const fn obstacle(checked: &Checked) -> Option<&'static str> {
+    if checked.after.command_version < Command::VERSION_OF_PLANS {
+        Some("the upgrade is not confirmed")
+    } else if matches!(checked.entry, Err(ProposeError::TooLarge { .. })) {
+        Some("they exceed the size of a plan")
+    } else {
+        None
     }
 }
 

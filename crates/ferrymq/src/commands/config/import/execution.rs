@@ -132,8 +132,14 @@ impl<'a> Execution<'a> {
                     .extend(rest.iter().map(|(position, _)| (*position, None)));
                 break;
             }
+            let mut has_failed_deletion = false;
             for (index, (position, statement)) in rest.into_iter().enumerate() {
                 if let Some((reason, why)) = refusals.remove(&index) {
+                    // The node may have checked it as if that deletion had run.
+                    if has_failed_deletion && reason != ReasonCode::Q_NOT_EMPTY {
+                        continue;
+                    }
+                    has_failed_deletion |= matches!(statement, Statement::Delete { .. });
                     self.note_refusal(statement, reason);
                     self.results.insert(position, Some(why));
                 }

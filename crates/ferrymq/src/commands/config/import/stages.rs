@@ -54,7 +54,7 @@ pub(super) fn atomic_stages(
             (
                 position,
                 format!(
-                    "While this command runs, {exposed}. Put restrictions before this command, and put grants and removals of records after it."
+                    "While this command runs, {exposed}. Put commands that restrict access before this one, and those that widen it after."
                 ),
             )
         };
