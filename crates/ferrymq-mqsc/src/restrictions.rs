@@ -236,7 +236,7 @@ impl<'a> Restrictions<'a> {
         let answer = || {
             not_run(
                 format!(
-                    "Not run, because the record protects {name}, which had not been deleted. To remove the record anyway, run this command alone."
+                    "Not run, because the record protects {name}, which still exists at this point. Put this command after a successful DELETE, or run it alone."
                 ),
                 mqrccf::COMMAND_FAILED,
             )
@@ -254,10 +254,10 @@ impl<'a> Restrictions<'a> {
         let (records, adapted) = (self.summary().records.iter(), QueueName::mq_form(name));
         let changes =
             Vec::from_iter(records.filter(|(_, it, ..)| it.covers(name) || it.covers(&adapted)));
-        let finally_allowed = |user: &Entity, kept: Option<&AuthorityProfile>| {
+        let finally_allowed = |user: &Entity, omitted: &[usize]| {
             let mut after = objects.clone();
-            for (_, profile, entity, change) in &changes {
-                if *change == AuthorityChange::Delete && kept == Some(profile) {
+            for (position, profile, entity, change) in &changes {
+                if omitted.contains(position) {
                     continue;
                 }
                 let mut records = after.authorities.get(profile).cloned().unwrap_or_default();
@@ -276,8 +276,19 @@ impl<'a> Restrictions<'a> {
             *change == AuthorityChange::Delete
                 && deciding(objects, entity, kind, name).0.contains(&profile)
         });
-        let opening = removals.filter(|(_, profile, entity, _)| {
-            let [removed, kept] = [None, Some(profile)].map(|it| finally_allowed(entity, it));
+        let opening = removals.filter(|(position, profile, entity, _)| {
+            // Its repetitions are omitted with it, unless a SET comes between them.
+            let of_record = Vec::from_iter(
+                changes
+                    .iter()
+                    .filter(|it| it.1 == *profile && it.2 == *entity),
+            );
+            let repeats = of_record
+                .split(|it| it.3 != AuthorityChange::Delete)
+                .find(|run| run.iter().any(|it| it.0 == *position));
+            let repeats = Vec::from_iter(repeats.into_iter().flatten().map(|it| it.0));
+            let [removed, kept] =
+                [&[][..], repeats.as_slice()].map(|it| finally_allowed(entity, it));
             let revokes_reading = kept
                 .difference(&removed)
                 .any(|it| matches!(it.type_word(), "BROWSE" | "GET" | "SUB"));

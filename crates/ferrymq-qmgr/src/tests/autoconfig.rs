@@ -453,6 +453,12 @@ async fn regression_a_queue_that_stays_keeps_the_record_that_closes_it() {
     assert_eq!(exported(&rig), before);
     // These removals revoke BROWSE, although eve also gains GET or PUT.
     let [browse, put] = ["BROWSE", "PUT"].map(|it| GRANTS[5].replace("NONE", it));
+    assert_eq!(run(&rig, &[&browse]).await, [0; 0]);
+    assert_eq!(
+        run(&rig, &[script[0], script[1], GRANTS[5], script[1]]).await,
+        [0, 3]
+    );
+    assert_eq!(exported(&rig), before);
     for last in [put.as_str(), "PING QMGR"] {
         assert_eq!(run(&rig, &[&browse]).await, [0; 0]);
         assert_eq!(run(&rig, &[script[0], script[1], last]).await, [0]);

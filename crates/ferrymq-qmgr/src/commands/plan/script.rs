@@ -6,7 +6,7 @@ use ferrymq_metadata::{PROPOSED_TOGETHER_MAX, ProposeError};
 use ferrymq_mqsc::{Answer, ScriptGuard, Statement, definitions, parse, without_secrets};
 use ferrymq_objects::{Command, Definitions, OperatorMessage};
 use ferrymq_proto::status::CallError;
-use ferrymq_types::{QueueManagerName, ReasonCode};
+use ferrymq_types::{QueueManagerName, ReasonCode, mqrccf};
 use tracing::warn;
 
 use super::check::{self, Checked, Purpose};
@@ -85,7 +85,9 @@ impl Executor<'_> {
                 .find(|(position, it)| deletes(it) && !refused.contains_key(position))
         {
             refused.retain(|position, it| {
-                *position < deletion || it.reason != ReasonCode::UNKNOWN_OBJECT_NAME
+                *position < deletion
+                    || ![ReasonCode::UNKNOWN_OBJECT_NAME, mqrccf::CHANNEL_NOT_FOUND]
+                        .contains(&it.reason)
             });
         }
         let accepted = commands.without(&refused);

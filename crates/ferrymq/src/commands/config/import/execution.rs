@@ -135,8 +135,11 @@ impl<'a> Execution<'a> {
             let mut has_failed_deletion = false;
             for (index, (position, statement)) in rest.into_iter().enumerate() {
                 if let Some((reason, why)) = refusals.remove(&index) {
-                    // The node may have checked it as if that deletion had run.
-                    if has_failed_deletion && reason != ReasonCode::Q_NOT_EMPTY {
+                    // The node may have checked it as if that deletion had run, so the next round checks it again.
+                    // That would not help a busy queue.
+                    if has_failed_deletion
+                        && ![ReasonCode::Q_NOT_EMPTY, ReasonCode::OBJECT_IN_USE].contains(&reason)
+                    {
                         continue;
                     }
                     has_failed_deletion |= matches!(statement, Statement::Delete { .. });
