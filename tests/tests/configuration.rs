@@ -135,25 +135,29 @@ fn regression_an_import_leaves_no_access_after_a_failed_move_in_any_order() {
         assert_eq!(dev.check(&["config", "export"], 0).0, before, "{out}");
         error
     };
-    for (removal, profile) in (0..3).flat_map(|it| [(it, "OLD"), (it, "O*")]) {
+    let variants = [("OLD", ""), ("O*", ""), ("OLD", "PURGE"), ("O*", "PURGE")];
+    for (removal, (profile, purge)) in (0..3).flat_map(|it| variants.map(|variant| (it, variant))) {
         let group = if profile == "OLD" { "g" } else { "i" };
         let mut script = vec![
             "MOVE QLOCAL(OLD) TOQLOCAL(NONE)".to_owned(),
-            "DELETE QLOCAL(OLD)".to_owned(),
+            format!("DELETE QLOCAL(OLD) {purge}"),
         ];
         script.insert(removal, format!("DELETE {}", record(profile, group)));
         // The commands after the failure still run.
         script.insert(0, "ALTER QLOCAL(PAY) GET(DISABLED)".to_owned());
         script.push("ALTER QLOCAL(PAY) GET(ENABLED)".to_owned());
         script.push("DEFINE QLOCAL(OLD)".to_owned());
-        let error = import(&script);
+        let last_alone = script
+            .iter()
+            .rposition(|it| it.starts_with("MOVE") || it.ends_with("PURGE"))
+            .unwrap();
         assert_eq!(
-            ["nothing is imported", "cancelled"].map(|it| error.contains(it)),
-            [removal == 0, false],
+            import(&script).contains("nothing is imported"),
+            removal + 1 < last_alone,
             "{script:?}"
         );
         script.push(format!("SET {} AUTHADD(NONE)", record("PAY", "h")));
-        for grant in 0..2 {
+        for grant in (0..=last_alone).filter(|_| profile == "OLD") {
             let mut script = script.clone();
             script.insert(grant, format!("SET {} AUTHADD(GET)", record("**", "h")));
             assert_has(&import(&script), "nothing is imported");
@@ -199,18 +203,24 @@ fn regression_an_import_applies_a_grant_with_its_restriction_or_not_at_all() {
         .0
     };
     let export = || dev.check(&["config", "export"], 0).0;
-    let before = export();
-    assert_has(&import(script), "3 accepted");
-    assert_eq!(export(), before);
+    let report = import(script);
+    assert_has(&report, "9 accepted");
+    assert_has(&report, "With this one, GROUP(g) has GET on QUEUE(OLD)");
+    assert!(!export().contains("GROUP('g')"));
     let (status, _) = dev.check(
         &["mqsc", "-e", "DISPLAY CHSTATUS(*) WHERE(STATUS EQ STOPPED)"],
         0,
     );
     assert_eq!(
-        ["(UP)", "(DOWN)"].map(|it| status.contains(it)),
-        [false, true],
+        ["(UP)", "(DOWN)", "(SHOP)"].map(|it| status.contains(it)),
+        [false, false, true],
         "{status}"
     );
+    dev.define(&[
+        "START CHANNEL(SHOP)",
+        "DELETE CHANNEL(SHOP)",
+        "SET CHLAUTH(SHOP) TYPE(BLOCKUSER) ACTION(REMOVEALL)",
+    ]);
 
     // Only the deletion of FULL still fails, which restricts nobody.
     assert_has(

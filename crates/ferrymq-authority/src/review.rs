@@ -4,6 +4,7 @@ use ferrymq_objects::{
     AuthorityProfile, ChannelRule, ChannelRuleType, CheckClient, QueueManager, RuleChange,
     UserSource,
 };
+use ferrymq_types::Glob;
 
 use crate::channel_rules::describe_rule;
 use crate::precedence::{Matcher, effect, profile_rank, profiles_overlap, strictness};
@@ -54,6 +55,36 @@ pub fn check_rule_change(
         );
         Err(("USERSRC", why))
     })
+}
+
+/// Whether the stored records are certain to keep every partner that `mapping` matches off a channel.
+#[must_use]
+pub fn blocks_partners_of(
+    queue_manager: &QueueManager,
+    channel: &str,
+    mapping: &ChannelRule,
+) -> bool {
+    let Some(partners) = Matcher::new(mapping) else {
+        return true;
+    };
+    let stored = queue_manager.channel_rules.values().flatten();
+    let (blocking, admitting): (Vec<_>, Vec<_>) = stored
+        .filter(|it| !it.warn && Glob::Asterisk.matches(&it.profile, channel))
+        .filter_map(Matcher::new)
+        .filter(|it| it.overlaps(&partners))
+        .partition(|it| it.rule.user_source == UserSource::NoAccess);
+    let covers = |rule: &ChannelRule| {
+        let mut conditions = key(rule).1.into_iter().zip(key(mapping).1).skip(1);
+        [ChannelRuleType::Address, mapping.rule_type].contains(&rule.rule_type)
+            && conditions.all(|(wide, narrow)| {
+                wide == narrow
+                    || matches!(wide.as_str(), "" | "*")
+                    || (wide == "CN=*" && narrow.contains("CN="))
+            })
+    };
+    blocking
+        .iter()
+        .any(|it| covers(it.rule) && admitting.iter().all(|other| other.rank() < it.rank()))
 }
 
 /// The attributes that identify a record.

@@ -3,24 +3,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_authority::{
-    EVERYBODY, ObjectName, REST_PROFILE, User, check_queue_enforceable, check_user, records_decide,
-    rights,
+    EVERYBODY, ObjectName, REST_PROFILE, User, check_queue_enforceable, records_decide, rights,
 };
 use ferrymq_objects::{
-    Action, AttributeValue, Authority, AuthorityObject, AuthorityProfile, ChannelRule, CheckClient,
-    ConnectionAuthentication, DefinitionKey, Enabled, Entity, KeptKind, KeptName, KeptObject,
-    ObjectClass, ObjectKind, Queue, QueueManager, UserSource,
+    AttributeValue, Authority, AuthorityObject, AuthorityProfile, DefinitionKey, Entity, KeptKind,
+    KeptName, ObjectClass, Queue, QueueManager,
 };
 use ferrymq_types::{ChannelName, Glob, QueueName};
 
+use crate::admission::{Admission, CHANNEL_LIMITS};
 use crate::export::{Definition, Subject, definitions};
 use crate::partial_plans::TUNING;
 
-/// The attributes of a channel that can only keep partners out.
-pub(crate) const CHANNEL_LIMITS: &[&str] = &["SCYEXIT", "SSLCAUTH", "SSLCIPH", "SSLPEER"];
-
-/// Those that decide whose authority a partner gets.
-pub(crate) const CHANNEL_IDENTITY: &[&str] = &["MCAUSER", "PUTAUT"];
+/// The attributes that can name a queue which gets messages. `RQMNAME` names the default transmission queue.
+const DESTINATIONS: [&str; 8] = [
+    "BOQNAME", "DEADQ", "DEFXMITQ", "DEST", "RNAME", "RQMNAME", "TARGET", "XMITQ",
+];
 
 /// Follows the states of a script that take effect separately.
 #[derive(Debug, Clone)]
@@ -39,24 +37,46 @@ pub struct InterimAccess<'a> {
     records_decided: Option<bool>,
 }
 
-/// The descriptions of what the current state opens more widely.
+/// What the current state opens more widely than the first or the last, by the descriptions of objects.
 #[derive(Debug, Clone, Default)]
 struct Differences {
-    than_before: BTreeSet<String>,
+    than_before: Gains,
     than_after: BTreeSet<String>,
+    than_both: Gains,
+}
+
+/// `None` for the partners of a channel.
+type Gain = Option<(Entity, Authority)>;
+
+/// The access that each object has gained, with the step since which it exists.
+#[derive(Debug, Clone, Default)]
+struct Gains(BTreeMap<String, BTreeMap<Gain, usize>>);
+
+impl Gains {
+    fn set(&mut self, subject: &str, gains: impl IntoIterator<Item = Gain>, step: usize) {
+        let old = self.0.remove(subject).unwrap_or_default();
+        let new = BTreeMap::from_iter(gains.into_iter().map(|gain| {
+            let since = old.get(&gain).copied().unwrap_or(step);
+            (gain, since)
+        }));
+        if !new.is_empty() {
+            self.0.insert(subject.to_owned(), new);
+        }
+    }
+
+    fn iter(&self) -> impl Iterator<Item = (&String, &Gain, usize)> {
+        self.0.iter().flat_map(|(subject, gains)| {
+            gains.iter().map(move |(gain, step)| (subject, gain, *step))
+        })
+    }
 }
 
 impl Differences {
-    fn set(&mut self, subject: &str, than_before: bool, than_after: bool) {
-        for (set, is_wider) in [
-            (&mut self.than_before, than_before),
-            (&mut self.than_after, than_after),
-        ] {
-            if is_wider {
-                set.insert(subject.to_owned());
-            } else {
-                set.remove(subject);
-            }
+    fn set_unrestricted(&mut self, subject: String, is_wider: bool) {
+        if is_wider {
+            self.than_after.insert(subject);
+        } else {
+            self.than_after.remove(&subject);
         }
     }
 }
@@ -82,55 +102,6 @@ impl<'a> InterimAccess<'a> {
         self.fill(target).insert(source);
     }
 
-    /// Notes a definition, which may send future messages to another queue.
-    pub fn note_action(&mut self, action: &Action) {
-        let before = self.before;
-        let (attributes, old) = match action {
-            Action::AlterQueueManager { attributes } => (attributes, before.attributes.settings()),
-            Action::Define {
-                kind,
-                name,
-                attributes,
-                ..
-            }
-            | Action::Alter {
-                kind,
-                name,
-                attributes,
-                ..
-            } => {
-                if *kind == ObjectKind::Kept(KeptKind::Subscription) {
-                    let old = KeptName::new(KeptKind::Subscription, name)
-                        .ok()
-                        .and_then(|it| before.kept.get(&it));
-                    (
-                        attributes,
-                        old.map(KeptObject::settings).unwrap_or_default(),
-                    )
-                } else if kind.is_queue() {
-                    let old = queue(before, &(AuthorityObject::Queue, name.clone()));
-                    (attributes, old.map(Queue::settings).unwrap_or_default())
-                } else {
-                    return;
-                }
-            }
-            Action::CreateQueueManager { .. }
-            | Action::HostQueueManager { .. }
-            | Action::ChangeAuthorities { .. }
-            | Action::SetChannelRule { .. }
-            | Action::Delete { .. }
-            | Action::DeleteAlone { .. } => return,
-        };
-        for keyword in ["BOQNAME", "DEADQ", "DEFXMITQ", "DEST", "TARGET", "XMITQ"] {
-            let new = attributes
-                .get(keyword)
-                .filter(|it| old.get(keyword) != Some(it));
-            if let Some(target) = new.and_then(|it| QueueName::new(it.as_str()?).ok()) {
-                self.fill(target);
-            }
-        }
-    }
-
     fn fill(&mut self, target: QueueName) -> &mut BTreeSet<QueueName> {
         self.unchecked
             .push(DefinitionKey::object(ObjectClass::Queue, target.as_str()));
@@ -142,6 +113,17 @@ impl<'a> InterimAccess<'a> {
     /// # Errors
     /// What it may expose.
     pub fn check(&mut self, state: &QueueManager, changed: &[DefinitionKey]) -> Result<(), String> {
+        self.follow(0, state, changed);
+        self.exposures().next().map_or(Ok(()), |(_, it)| Err(it))
+    }
+
+    /// Takes the next state, which may be unsafe, and a number for the step that has led to it.
+    pub(crate) fn follow(&mut self, step: usize, state: &QueueManager, changed: &[DefinitionKey]) {
+        for key in changed {
+            for target in new_destinations(self.before, state, key) {
+                self.fill(target);
+            }
+        }
         let decides = records_decide(state);
         let is_same_mode = self.records_decided.replace(decides) == Some(decides);
         let changed = if is_same_mode {
@@ -163,40 +145,73 @@ impl<'a> InterimAccess<'a> {
             let [before, now, after] =
                 [self.before, state, self.after].map(|it| Admission::of(it, &name));
             // A sender that is to be deleted admits nobody, and has no restriction to come.
-            let now = now.filter(|it| it.takes_calls || after.is_some());
+            let now = now.filter(|it| it.takes_calls() || after.is_some());
             let [than_before, than_after] = [before, after].map(|other| {
                 now.as_ref()
                     .is_some_and(|now| !other.is_some_and(|it| now.is_within(&it)))
             });
-            if than_before && than_after {
-                return Err(format!("channel {name} lacks its final restrictions"));
-            }
-            let admits = now.is_some_and(|it| it.takes_calls);
-            self.channels.set(
-                &format!("channel {name}"),
-                admits && than_before,
-                admits && than_after,
+            let (subject, admits) = (
+                format!("channel {name}"),
+                now.is_some_and(|it| it.takes_calls()),
             );
+            let found = &mut self.channels;
+            found
+                .than_both
+                .set(&subject, (than_before && than_after).then_some(None), step);
+            found
+                .than_before
+                .set(&subject, (admits && than_before).then_some(None), step);
+            found.set_unrestricted(subject, admits && than_after);
         }
         for object in objects {
-            self.check_rights(state, &object)?;
+            self.compare_rights(step, state, &object);
         }
-        // A caller needs both a channel and an authority.
-        for (opened, unrestricted) in [
+    }
+
+    /// What the current state may expose, each with the step that has opened it.
+    pub(crate) fn exposures(&self) -> impl Iterator<Item = (usize, String)> {
+        let pairs = [
             (&self.channels, &self.objects),
             (&self.objects, &self.channels),
-        ] {
-            if let Some((opened, unrestricted)) = opened
-                .than_before
-                .first()
-                .zip(unrestricted.than_after.first())
-            {
-                return Err(format!(
-                    "{opened} is opened before {unrestricted} is restricted"
-                ));
-            }
-        }
-        Ok(())
+        ];
+        let direct = pairs.into_iter().flat_map(|(it, _)| it.than_both.iter());
+        // A caller needs both a channel and an authority.
+        let combined = pairs.into_iter().filter_map(|(opened, other)| {
+            let unrestricted = other.than_after.first()?;
+            Some(opened.than_before.iter().map(move |(opened, _, step)| {
+                (
+                    step,
+                    format!("{opened} is opened before {unrestricted} is restricted"),
+                )
+            }))
+        });
+        direct
+            .map(|(subject, gain, step)| (step, describe_gain(subject, gain)))
+            .chain(combined.flatten())
+    }
+
+    /// The new authorities to read a queue in the current state, each with the step that has given it.
+    pub(crate) fn new_readers(&self, queue: &QueueName) -> Vec<(usize, String)> {
+        let subject = describe(&(AuthorityObject::Queue, queue.to_string()));
+        let gains = self
+            .objects
+            .than_before
+            .0
+            .get(&subject)
+            .into_iter()
+            .flatten();
+        gains
+            .filter(|(gain, _)| gain.as_ref().is_some_and(|(_, it)| reads(*it)))
+            .map(|(gain, step)| (*step, describe_gain(&subject, gain)))
+            .collect()
+    }
+
+    /// Whether the partners of a channel get more access in the current `state` than in the last.
+    pub(crate) fn is_unrestricted(&self, state: &QueueManager, channel: &ChannelName) -> bool {
+        let both = Admission::of(state, channel).zip(Admission::of(self.after, channel));
+        both.is_some_and(|(now, after)| {
+            !now.is_within(&after) || (now.takes_calls() && !self.objects.than_after.is_empty())
+        })
     }
 
     fn concerned(
@@ -303,7 +318,7 @@ impl<'a> InterimAccess<'a> {
         }
     }
 
-    fn check_rights(&mut self, state: &QueueManager, object: &ObjectName) -> Result<(), String> {
+    fn compare_rights(&mut self, step: usize, state: &QueueManager, object: &ObjectName) {
         let states = [self.before, state, self.after];
         let [existed, exists, remains] = states.map(|it| queue(it, object).is_some());
         let is_absent = !exists && (existed || remains);
@@ -324,7 +339,7 @@ impl<'a> InterimAccess<'a> {
         let everybody = Entity::Group(EVERYBODY.to_owned());
         let records = trimmed.iter().flat_map(|it| it.authorities.values());
         let entities = BTreeSet::from_iter(records.flat_map(|it| it.keys()).chain([&everybody]));
-        let (mut than_before, mut than_after) = (false, false);
+        let (mut than_before, mut than_both, mut than_after) = (Vec::new(), Vec::new(), false);
         for entity in entities.into_iter().filter(|_| !is_absent) {
             let [mut before, now, mut after] = trimmed.each_ref().map(|it| {
                 if is_retargeted(it, state, object) {
@@ -337,10 +352,12 @@ impl<'a> InterimAccess<'a> {
             if exists && !remains && exact.iter().any(|it| has_record(state, it, entity)) {
                 after.clone_from(&now);
             }
-            than_before |= !now.is_subset(&before);
-            than_before |= sources.into_iter().flatten().any(|it| {
-                !now.is_subset(&allowed(self.before, entity, &(object.0, it.to_string())))
-            });
+            let gain = |right: &Authority| Some((entity.clone(), *right));
+            than_before.extend(now.difference(&before).map(gain));
+            for source in sources.into_iter().flatten() {
+                let on_source = allowed(self.before, entity, &(object.0, source.to_string()));
+                than_before.extend(now.difference(&on_source).map(gain));
+            }
             than_after |= !now.is_subset(&after);
             // A record that closes a queue is needed until that is deleted.
             let [earlier, ..] = &trimmed;
@@ -355,16 +372,32 @@ impl<'a> InterimAccess<'a> {
             if (exists && !existed) || sources.is_some() {
                 before.clear();
             }
-            if let Some(right) = now.difference(&after).find(|it| !before.contains(it)) {
-                let (kind, name, right) = (entity.type_word(), entity.name(), right.type_word());
-                return Err(format!(
-                    "{kind}({name}) has {right} on {}",
-                    describe(object)
-                ));
-            }
+            than_both.extend(
+                now.difference(&after)
+                    .filter(|it| !before.contains(it))
+                    .map(gain),
+            );
         }
-        self.objects.set(&describe(object), than_before, than_after);
-        Ok(())
+        let subject = describe(object);
+        self.objects.than_both.set(&subject, than_both, step);
+        self.objects.than_before.set(&subject, than_before, step);
+        self.objects.set_unrestricted(subject, than_after);
+    }
+}
+
+pub(crate) fn reads(right: Authority) -> bool {
+    matches!(right.type_word(), "BROWSE" | "GET" | "SUB")
+}
+
+fn describe_gain(subject: &str, gain: &Gain) -> String {
+    match gain {
+        Some((entity, right)) => format!(
+            "{}({}) has {} on {subject}",
+            entity.type_word(),
+            entity.name(),
+            right.type_word()
+        ),
+        None => format!("{subject} lacks its final restrictions"),
     }
 }
 
@@ -397,6 +430,42 @@ pub fn opens_anything(before: &QueueManager, after: &QueueManager) -> bool {
         || InterimAccess::new(before, before)
             .check(after, &[])
             .is_err()
+}
+
+/// The queues to which a definition sends messages in `state`, but did not `before`.
+pub(crate) fn new_destinations(
+    before: &QueueManager,
+    state: &QueueManager,
+    key: &DefinitionKey,
+) -> Vec<QueueName> {
+    let destinations = |objects: &QueueManager| {
+        let settings = match key {
+            DefinitionKey::QueueManager => objects.attributes.settings(),
+            DefinitionKey::Object(ObjectClass::Queue, name) => {
+                objects.queues.get(&QueueName::new(name).ok()?)?.settings()
+            }
+            DefinitionKey::Object(ObjectClass::Kept(kind @ KeptKind::Subscription), name) => {
+                objects
+                    .kept
+                    .get(&KeptName::new(*kind, name).ok()?)?
+                    .settings()
+            }
+            DefinitionKey::Object(..)
+            | DefinitionKey::ChannelRules(_)
+            | DefinitionKey::Authorities(_) => return None,
+        };
+        // The same name on another queue manager is another queue.
+        let manager = settings.get("RQMNAME").or_else(|| settings.get("DESTQMGR"));
+        Some(DESTINATIONS.map(|it| {
+            Some((
+                QueueName::new(settings.get(it)?.as_str()?).ok()?,
+                manager.cloned(),
+            ))
+        }))
+    };
+    let [old, new] = [before, state].map(|it| destinations(it).unwrap_or_default());
+    let changed = new.into_iter().zip(old).filter(|(new, old)| new != old);
+    changed.filter_map(|(new, _)| Some(new?.0)).collect()
 }
 
 /// A name that a profile covers. It stands for dynamic queues and for objects of other queue managers.
@@ -445,102 +514,4 @@ fn allowed(
         allowed.extend(kind.authorities("ALL").into_iter().flatten());
     }
     allowed
-}
-
-/// The settings that decide whom a channel admits, and as whom.
-#[derive(Default)]
-struct Admission {
-    takes_calls: bool,
-    /// Each can only keep partners out.
-    limits: BTreeSet<String>,
-    /// Any difference may admit more.
-    others: BTreeSet<String>,
-    /// The records with `NOACCESS`.
-    blocked: BTreeSet<Subject>,
-    /// The records that admit a partner.
-    mappings: BTreeMap<Subject, (UserSource, String, CheckClient)>,
-}
-
-impl Admission {
-    fn of(objects: &QueueManager, name: &ChannelName) -> Option<Self> {
-        let (channel, mut found) = (objects.channels.get(name), Self::default());
-        // The REST API has records, but no channel.
-        if channel.is_none() && name.as_str() != REST_PROFILE {
-            return None;
-        }
-        let setting = |keyword: &&str| {
-            let value = channel?.setting(keyword)?;
-            let value = value
-                .as_str()
-                .filter(|it| !matches!(it.trim(), "" | "OPTIONAL"))?;
-            Some(format!("{keyword}({value})"))
-        };
-        found
-            .limits
-            .extend(CHANNEL_LIMITS.iter().filter_map(setting));
-        found
-            .others
-            .extend(CHANNEL_IDENTITY.iter().filter_map(setting));
-        found.takes_calls = channel.is_none_or(|it| !matches!(it.type_word(), "SDR" | "CLUSSDR"));
-        if !found.takes_calls {
-            return Some(found);
-        }
-        let authentication = objects.connection_authentication();
-        if authentication != Ok(ConnectionAuthentication::OFF) {
-            found.limits.insert(format!("{authentication:?}"));
-        }
-        found.others.extend(
-            authentication
-                .is_ok_and(|it| it.adopt)
-                .then(|| "ADOPTCTX".to_owned()),
-        );
-        let is_enabled = objects.attributes.channel_authentication == Enabled::Yes;
-        for rule in objects.channel_rules.values().flatten() {
-            let takes_patterns = channel.is_some() || !rule.addresses.is_empty();
-            let applies = rule.profile == name.as_str()
-                || (takes_patterns && Glob::Asterisk.matches(&rule.profile, name.as_str()));
-            if is_enabled && !rule.warn && applies {
-                found.add_rule(objects, name, rule);
-            }
-        }
-        Some(found)
-    }
-
-    fn add_rule(&mut self, objects: &QueueManager, channel: &ChannelName, rule: &ChannelRule) {
-        self.limits
-            .extend(rule.addresses.iter().map(|it| format!("ADDRLIST({it})")));
-        // A more specific list overrides this one.
-        let is_blocked = |user: &&String| {
-            check_user(objects, channel.as_str(), user, false).is_err_and(|it| !it.warn)
-        };
-        self.limits.extend(
-            rule.users
-                .iter()
-                .filter(is_blocked)
-                .map(|it| format!("USERLIST({it})")),
-        );
-        if rule.rule_type.is_map() {
-            let partner = Subject::channel_rule(&rule.profile, rule.rule_type, &rule.to_command());
-            if rule.user_source == UserSource::NoAccess {
-                self.blocked.insert(partner);
-            } else {
-                self.mappings.insert(
-                    partner,
-                    (rule.user_source, rule.mca_user.clone(), rule.check_client),
-                );
-            }
-        }
-    }
-
-    fn is_within(&self, other: &Self) -> bool {
-        // A partner whose mapping is only removed falls to a wider record, or to none.
-        let unblocked = other
-            .mappings
-            .iter()
-            .filter(|(partner, _)| !self.blocked.contains(*partner));
-        self.limits.is_superset(&other.limits)
-            && self.blocked.is_superset(&other.blocked)
-            && self.others == other.others
-            && self.mappings.iter().eq(unblocked)
-    }
 }

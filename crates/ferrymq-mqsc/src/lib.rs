@@ -12,6 +12,7 @@
     clippy::arithmetic_side_effects
 )]
 
+mod admission;
 mod application_display;
 mod authority_commands;
 mod automatic_queues;
@@ -53,6 +54,7 @@ mod restrictions;
 mod risks;
 mod runtime_display;
 mod script;
+mod script_failures;
 mod script_guard;
 mod secrets;
 mod similar_names;
@@ -99,6 +101,7 @@ pub use restrictions::Restrictions;
 pub use risks::risks;
 pub use runtime_display::listener_port;
 pub use script::{COMMAND_LENGTH_MAX, FedLine, LINE_LENGTH_MAX, Place, ScriptError, ScriptReader};
+pub use script_failures::ScriptFailures;
 pub use script_guard::{ScriptGuard, emptied_queue, is_interruption, purged_queue, runs_alone};
 pub use secrets::without_secrets;
 pub use similar_names::similar_queue;

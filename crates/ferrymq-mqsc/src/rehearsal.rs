@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
-use ferrymq_objects::{Action, Applied, Command, CommandError, Definitions, QueueManager};
-use ferrymq_types::{QueueManagerId, QueueManagerName, Timestamp};
+use ferrymq_objects::{
+    Action, Applied, Command, CommandError, Definitions, QueueManager, RuleChange,
+};
+use ferrymq_types::{ChannelName, QueueManagerId, QueueManagerName, QueueName, Timestamp};
 
 use crate::display::clean;
 use crate::own_address::{connection_name, fill_own_address};
@@ -173,6 +175,51 @@ impl Rehearsal {
         }
         exported.definitions.command_version = Command::VERSION;
         Ok(exported)
+    }
+
+    /// A copy of a queue manager, without the other members of its uniform cluster.
+    pub(crate) fn of(objects: &QueueManager) -> Self {
+        let (name, mut definitions) = (objects.attributes.name.clone(), Definitions::new());
+        definitions.command_version = Command::VERSION;
+        definitions
+            .queue_managers
+            .insert(name.clone(), Arc::new(objects.clone()));
+        // New objects take their ids from it, which must differ from those of the copied ones.
+        let commands = 1 << 40;
+        Self {
+            definitions,
+            name,
+            commands,
+        }
+    }
+
+    /// Applies a command as if no other definition were in its way.
+    pub(crate) fn force(&mut self, mut action: Action) {
+        if let Action::SetChannelRule {
+            rule_type,
+            change: change @ RuleChange::Add,
+            ..
+        } = &mut action
+            && rule_type.is_map()
+        {
+            *change = RuleChange::Replace;
+        }
+        if let Action::Define {
+            kind,
+            name,
+            replace,
+            ..
+        } = &mut action
+        {
+            *replace = true;
+            if let Some(name) = QueueName::new(name).ok().filter(|_| kind.is_queue()) {
+                self.change(|it| drop(it.queues.remove(&name)));
+            }
+            if let Some(name) = ChannelName::new(name).ok().filter(|_| kind.is_channel()) {
+                self.change(|it| drop(it.channels.remove(&name)));
+            }
+        }
+        drop(self.apply(action));
     }
 
     /// Applies a command of an export. What is there may be older than a rule that refuses it now.

@@ -2,20 +2,21 @@
 //!
 //! It goes by the words of the command, which may have a syntax error.
 
+mod removals;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
 use ferrymq_objects::{
-    AuthorityChange, AuthorityObject, AuthorityProfile, ChannelRule, Entity, KeptKind, KeptName,
-    ObjectKind, QueueManager, RuleChange, UserSource,
+    Action, AuthorityChange, AuthorityObject, AuthorityProfile, ChannelRule, KeptKind, KeptName,
+    ObjectKind, Queue, QueueManager, UserSource,
 };
-use ferrymq_types::{ChannelName, Glob, QueueName, ReasonCode, mqrccf};
+use ferrymq_types::{ChannelName, QueueName, ReasonCode, mqrccf};
 
-use crate::interim_access::{CHANNEL_IDENTITY, CHANNEL_LIMITS};
+use crate::admission::{CHANNEL_IDENTITY, CHANNEL_LIMITS};
 use crate::lex::{Clause, lex};
-use crate::plan_order::deciding;
 use crate::script_guard::not_run;
-use crate::{Answer, Statement, parse};
+use crate::{Answer, Rehearsal, Statement, parse};
 
 /// Besides those of channels. A record that grants can also override a wider one.
 const KEYWORDS: &[&str] = &[
@@ -29,10 +30,12 @@ const UNKNOWN: [ReasonCode; 3] = [
     mqrccf::CHLAUTH_NOT_FOUND,
 ];
 
-/// The commands of a script.
+/// The commands of a script, and the definitions before it.
 #[derive(Debug)]
-pub struct Restrictions<'a> {
-    commands: &'a [String],
+pub struct Restrictions {
+    before: Rehearsal,
+    commands: Vec<String>,
+    moves: Vec<String>,
     summary: OnceLock<Summary>,
 }
 
@@ -45,10 +48,9 @@ struct Summary {
     altered: BTreeSet<(String, String)>,
     /// Deleted, or defined with restrictions of their own.
     settled: BTreeSet<String>,
-    /// The positions and profiles of the commands that remove CHLAUTH records.
-    opened: Vec<(usize, String)>,
-    /// Its changes of authority records, with their positions.
-    records: Vec<(usize, AuthorityProfile, Entity, AuthorityChange)>,
+    actions: Vec<(usize, Action)>,
+    /// The source and target of each `MOVE`.
+    moved: BTreeSet<(QueueName, QueueName)>,
     /// The profiles in which it sets authority records.
     granted: BTreeSet<AuthorityProfile>,
 }
@@ -73,41 +75,54 @@ impl Summary {
                     .map(|it| (name.to_owned(), it.keyword.clone())),
             );
         }
-        match parse(command) {
+        let statement = parse(command);
+        self.actions.extend(
+            statement
+                .iter()
+                .filter_map(|it| Some((position, it.action()?))),
+        );
+        match statement {
             Ok(Statement::Delete { name, .. }) => self.settled.extend([name]),
             Ok(Statement::ChangeAuthorities {
                 profile,
-                entities,
-                change,
-            }) => {
-                self.records.extend(
-                    entities
-                        .into_iter()
-                        .map(|it| (position, profile.clone(), it, change.clone())),
-                );
-                self.granted
-                    .extend((change != AuthorityChange::Delete).then_some(profile));
-            }
-            Ok(Statement::SetChannelRule {
-                profile,
-                change: RuleChange::Remove | RuleChange::RemoveAll,
+                change: AuthorityChange::Set { .. },
                 ..
-            }) => {
-                self.opened.push((position, profile));
-            }
+            }) => self.granted.extend([profile]),
+            Ok(Statement::MoveQueue { from, to, .. }) => self.moved.extend([(from, to)]),
             Ok(_) | Err(_) => {}
         }
     }
 }
 
-impl<'a> Restrictions<'a> {
+impl Restrictions {
     /// `commands` includes those that fail.
     #[must_use]
-    pub const fn new(commands: &'a [String]) -> Self {
+    pub fn new(before: &QueueManager, commands: &[String]) -> Self {
+        Self::after_moves(before, commands, &[])
+    }
+
+    /// For the rest of a script, whose earlier part had these `MOVE` commands.
+    #[must_use]
+    pub fn after_moves(before: &QueueManager, commands: &[String], moves: &[String]) -> Self {
         Self {
-            commands,
+            before: Rehearsal::of(before),
+            commands: commands.to_vec(),
+            moves: moves.to_vec(),
             summary: OnceLock::new(),
         }
+    }
+
+    pub(crate) const fn before(&self) -> &Rehearsal {
+        &self.before
+    }
+
+    /// The commands that change definitions, with their positions.
+    pub(crate) fn actions(&self) -> &[(usize, Action)] {
+        &self.summary().actions
+    }
+
+    pub(crate) fn commands(&self) -> &[String] {
+        &self.commands
     }
 
     /// Whether a restriction is missing if `command` fails on `objects` with `reason`. The usual answers to a script that has run before do not count.
@@ -133,7 +148,7 @@ impl<'a> Restrictions<'a> {
         let deletes_object = matches!(parse(command), Ok(Statement::Delete { .. }));
         if deletes_object || !controls_access(command) || is_for_clients(&clauses) {
             // A deletion with a syntax error never runs, so no answer to it can withhold other commands.
-            return parse(command).is_err() && !self.withheld(objects, command, reason).is_empty();
+            return parse(command).is_err() && !self.withheld(command, reason).is_empty();
         }
         let summary = self.summary();
         let is_set_twice = summary.writes.get(name).is_some_and(|it| *it > 1);
@@ -175,10 +190,19 @@ impl<'a> Restrictions<'a> {
                 _,
                 Ok(Statement::Define {
                     kind: ObjectKind::AliasQueue,
+                    attributes,
                     ..
                 }),
             ) => {
-                !replaced.is_empty()
+                let target = attributes
+                    .get("TARGET")
+                    .and_then(|it| QueueName::new(it.as_str()?).ok());
+                // The alias was to reach the same messages.
+                let follows_move = QueueName::new(name).ok().zip(target).is_some_and(|it| {
+                    matches!(objects.queues.get(&it.0), Some(Queue::Local(_)))
+                        && summary.moved.contains(&it)
+                });
+                !(replaced.is_empty() || follows_move)
                     && exists(objects, name)
                     && summary.granted.iter().any(|it| it.covers(name))
             }
@@ -203,33 +227,17 @@ impl<'a> Restrictions<'a> {
     /// If `command` is a deletion that fails with `reason`, the commands that would then open its object by removing records.
     /// Returns their positions, and the answer to give in place of running them.
     #[must_use]
-    pub fn withheld(
-        &self,
-        objects: &QueueManager,
-        command: &str,
-        reason: ReasonCode,
-    ) -> BTreeMap<usize, Answer> {
+    pub fn withheld(&self, command: &str, reason: ReasonCode) -> BTreeMap<usize, Answer> {
         let clauses = clauses(command);
         let (Some(("DELETE", name)), Some(noun)) = (subject(&clauses), clauses.get(1)) else {
             return BTreeMap::new();
         };
         let positions = match noun.keyword.as_str() {
-            _ if UNKNOWN.contains(&reason)
-                || reason == mqrccf::OBJECT_WRONG_TYPE
-                || is_for_clients(&clauses) =>
-            {
-                Vec::new()
-            }
-            "CHL" | "CHANNEL" => {
-                let opened = self.summary().opened.iter();
-                opened
-                    .filter(|(_, it)| Glob::Asterisk.matches(it, name))
-                    .map(|(position, _)| *position)
-                    .collect()
-            }
-            "TOPIC" => self.opening_removals(objects, AuthorityObject::Topic, name),
+            _ if !object_stays(reason) || is_for_clients(&clauses) => Vec::new(),
+            "CHL" | "CHANNEL" => removals::of_channel_rules(self, name),
+            "TOPIC" => removals::of_authorities(self, AuthorityObject::Topic, name),
             other if other.starts_with('Q') => {
-                self.opening_removals(objects, AuthorityObject::Queue, name)
+                removals::of_authorities(self, AuthorityObject::Queue, name)
             }
             _ => Vec::new(),
         };
@@ -244,68 +252,20 @@ impl<'a> Restrictions<'a> {
         positions.into_iter().map(|it| (it, answer())).collect()
     }
 
-    /// The removals of deciding records that leave their user or group more authority on an object, and revoke no reading.
-    fn opening_removals(
-        &self,
-        objects: &QueueManager,
-        kind: AuthorityObject,
-        name: &str,
-    ) -> Vec<usize> {
-        let (records, adapted) = (self.summary().records.iter(), QueueName::mq_form(name));
-        let changes =
-            Vec::from_iter(records.filter(|(_, it, ..)| it.covers(name) || it.covers(&adapted)));
-        let finally_allowed = |user: &Entity, omitted: &[usize]| {
-            let mut after = objects.clone();
-            for (position, profile, entity, change) in &changes {
-                if omitted.contains(position) {
-                    continue;
-                }
-                let mut records = after.authorities.get(profile).cloned().unwrap_or_default();
-                let old = records.remove(entity).unwrap_or_default();
-                if let AuthorityChange::Set { add, remove } = change {
-                    records.insert(
-                        entity.clone(),
-                        old.difference(remove).chain(add).copied().collect(),
-                    );
-                }
-                after.authorities.insert(profile.clone(), records);
-            }
-            deciding(&after, user, kind, name).1
-        };
-        let removals = changes.iter().filter(|(_, profile, entity, change)| {
-            *change == AuthorityChange::Delete
-                && deciding(objects, entity, kind, name).0.contains(&profile)
-        });
-        let opening = removals.filter(|(position, profile, entity, _)| {
-            // Its repetitions are omitted with it, unless a SET comes between them.
-            let of_record = Vec::from_iter(
-                changes
-                    .iter()
-                    .filter(|it| it.1 == *profile && it.2 == *entity),
-            );
-            let repeats = of_record
-                .split(|it| it.3 != AuthorityChange::Delete)
-                .find(|run| run.iter().any(|it| it.0 == *position));
-            let repeats = Vec::from_iter(repeats.into_iter().flatten().map(|it| it.0));
-            let [removed, kept] =
-                [&[][..], repeats.as_slice()].map(|it| finally_allowed(entity, it));
-            let revokes_reading = kept
-                .difference(&removed)
-                .any(|it| matches!(it.type_word(), "BROWSE" | "GET" | "SUB"));
-            !(removed.is_subset(&kept) || revokes_reading)
-        });
-        opening.map(|(position, ..)| *position).collect()
-    }
-
     fn summary(&self) -> &Summary {
         self.summary.get_or_init(|| {
             let mut summary = Summary::default();
-            for (position, command) in self.commands.iter().enumerate() {
+            for (position, command) in self.commands.iter().chain(&self.moves).enumerate() {
                 summary.add(position, command);
             }
             summary
         })
     }
+}
+
+/// Whether a deletion that fails with `reason` has found its object.
+pub(crate) fn object_stays(reason: ReasonCode) -> bool {
+    !(UNKNOWN.contains(&reason) || reason == mqrccf::OBJECT_WRONG_TYPE)
 }
 
 /// The current value, if known, of each access attribute to which the clauses give another.
@@ -418,7 +378,6 @@ fn controls_access(command: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Rehearsal;
 
     /// The last command of each line fails. `+` marks a missed restriction.
     const CASES: &str = "\
@@ -489,7 +448,7 @@ mod tests {
                 run(&mut definitions, command).unwrap();
             }
             let reason = run(&mut definitions, last).expect_err(case);
-            let restrictions = Restrictions::new(&commands);
+            let restrictions = Restrictions::new(before.queue_manager(), &commands);
             assert_eq!(
                 restrictions.is_missed(definitions.queue_manager(), last, reason),
                 mark == "+",

@@ -123,20 +123,37 @@ fn is_change(statement: &Statement) -> bool {
 /// Whether a command cannot be part of a plan, although later definitions may depend on it.
 #[must_use]
 pub const fn runs_alone(statement: &Statement) -> bool {
-    matches!(
-        statement,
+    match statement {
         Statement::Delete { purge: true, .. }
-            | Statement::MoveQueue { .. }
-            | Statement::ClearQueue { .. }
-            | Statement::ClearTopic { .. }
-            | Statement::StopChannel { .. }
-            | Statement::ResetChannel { .. }
-            | Statement::ResolveChannel { .. }
-            | Statement::StopConnection { .. }
-            | Statement::StopListener { .. }
-            | Statement::Suspension { .. }
-            | Statement::RemoveFromCluster { .. }
-    )
+        | Statement::MoveQueue { .. }
+        | Statement::ClearQueue { .. }
+        | Statement::ClearTopic { .. }
+        | Statement::StopChannel { .. }
+        | Statement::ResetChannel { .. }
+        | Statement::ResolveChannel { .. }
+        | Statement::StopConnection { .. }
+        | Statement::StopListener { .. }
+        | Statement::Suspension { .. }
+        | Statement::RemoveFromCluster { .. } => true,
+        Statement::Define { .. }
+        | Statement::Alter { .. }
+        | Statement::AlterQueueManager { .. }
+        | Statement::Delete { .. }
+        | Statement::ChangeAuthorities { .. }
+        | Statement::SetChannelRule { .. }
+        | Statement::NotSupported { .. }
+        | Statement::Display(_)
+        | Statement::DisplayAuthorities(_)
+        | Statement::DisplayRights(_)
+        | Statement::CheckChannel { .. }
+        | Statement::StartListener { .. }
+        | Statement::StartChannel { .. }
+        | Statement::PingChannel { .. }
+        | Statement::PingQueueManager
+        | Statement::RefreshSecurity
+        | Statement::RefreshCluster
+        | Statement::End => false,
+    }
 }
 
 /// The queue whose messages a command discards.

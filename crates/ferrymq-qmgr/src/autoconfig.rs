@@ -269,10 +269,8 @@ fn unread_restriction(
     let commands = scripts.iter().flat_map(|(_, it)| it).flatten();
     let texts = Vec::from_iter(commands.map(|it| it.text.clone()));
     let definitions = server.host().metadata().definitions();
-    let (restrictions, objects) = (
-        Restrictions::new(&texts),
-        definitions.queue_managers.get(name)?,
-    );
+    let objects = definitions.queue_managers.get(name)?;
+    let restrictions = Restrictions::new(objects, &texts);
     scripts.iter().find_map(|(path, script)| {
         let path = path.display();
         match script {

@@ -1,6 +1,9 @@
 //! `config import` on a cluster without plans, and beside other programs.
 
-use ferrymq_tests::command_line::{Home, assert_has};
+use ferrymq_tests::command_line::{Dev, Home, assert_has, json};
+use rand::SeedableRng as _;
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom as _;
 
 use super::shell::{self, repository};
 use super::startup_scripts::NODE;
@@ -76,5 +79,94 @@ fn regression_an_import_follows_the_real_result_of_a_move() {
     assert_has(
         &shell::run(&Home::new(), &format!("{NODE}{script}")),
         "kept",
+    );
+}
+
+/// `#` stands for the number of the round, and `@` for a record of the queue that cannot be deleted.
+const AFTER_A_FAILED_MOVE: [&str; 10] = [
+    "DELETE QLOCAL(OLD#)",
+    "DELETE QLOCAL(OLD#) PURGE",
+    "DELETE QLOCAL(OLD#) AUTHREC(NO)",
+    "DELETE @",
+    "SET @ AUTHADD(NONE);DELETE @",
+    "DEFINE QALIAS(OLD#) TARGET(NEW#) REPLACE",
+    "DEFINE QLOCAL(NEW#)",
+    "DEFINE QLOCAL(OLD#)",
+    "SET @ AUTHADD(GET)",
+    // These two make their stage a plan.
+    "DEFINE CHANNEL(C#) CHLTYPE(SVRCONN);SET CHLAUTH(C#) TYPE(BLOCKUSER) USERLIST('eve')",
+];
+
+#[test]
+fn regression_an_import_has_the_result_of_the_commands_that_it_reports_as_accepted() {
+    let homes = [Home::new(), Home::new()];
+    let [imported, single] = homes.each_ref().map(Dev::start);
+    let mut random = StdRng::seed_from_u64(1);
+    let generated = std::iter::repeat_with(|| {
+        [(); 5]
+            .map(|()| *AFTER_A_FAILED_MOVE.choose(&mut random).unwrap())
+            .join(";")
+    });
+    let known = [
+        "DELETE @;SET @ AUTHADD(NONE);DELETE @",
+        "SET @ AUTHADD(GET);DEFINE QALIAS(OLD#) TARGET(NEW#)",
+    ];
+    let (mut runs, mut withheld) = (0, Vec::new());
+    for (round, middle) in known
+        .map(str::to_owned)
+        .into_iter()
+        .chain(generated)
+        .take(14)
+        .enumerate()
+    {
+        let fill = |text: &str| {
+            text.replace('@', "AUTHREC PROFILE(OLD#) OBJTYPE(QUEUE) GROUP('g')")
+                .replace('#', &round.to_string())
+        };
+        let subscribe = "DEFINE SUB(S#) TOPICSTR('s#') DEST(IN#)";
+        let earlier = fill(&format!(
+            "DEFINE QLOCAL(OLD#);DEFINE QLOCAL(IN#);{subscribe};ALTER QMGR AUTHREC(ENABLED);\
+             SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET);SET @ AUTHADD(BROWSE)"
+        ));
+        for node in [&imported, &single] {
+            node.check(&["mqsc", "-e", &earlier], 0);
+            node.check(&["put", &fill("OLD#"), "kept"], 0);
+        }
+        let script = fill(&format!(
+            "DELETE SUB(S#);ALTER QLOCAL(IN#) GET(DISABLED);MOVE QLOCAL(OLD#) TOQLOCAL(NONE);DELETE QLOCAL(OLD#);\
+             {middle};{subscribe};ALTER QLOCAL(IN#) GET(ENABLED)"
+        ));
+        let file = homes[0].file("a.mqsc", script.replace(';', "\n"));
+        let (out, _) = imported.check(
+            &[
+                "config", "import", "--from", "ibm", &file, "--output", "json",
+            ],
+            10,
+        );
+        let report = json(&out);
+        if report["cancelled"] == false {
+            let lines = script.split(';').zip(report["lines"].as_array().unwrap());
+            let accepted = Vec::from_iter(
+                lines
+                    .filter(|(_, it)| it["verdict"] == "accepted")
+                    .map(|(it, _)| it),
+            )
+            .join(";");
+            assert_has(
+                &accepted,
+                &fill(&format!("{subscribe};ALTER QLOCAL(IN#) GET(ENABLED)")),
+            );
+            single.check(&["mqsc", "-e", &accepted], 0);
+            runs += 1;
+        }
+        withheld.push(out.matches("FMQ8317E").count());
+        let [one, other] = [&imported, &single].map(|it| it.check(&["config", "export"], 0).0);
+        let [one, other] = [&one, &other]
+            .map(|it| Vec::from_iter(it.lines().filter(|line| !line.starts_with('*'))));
+        assert_eq!(one, other, "{script}\n{out}");
+    }
+    assert!(
+        runs >= 10 && withheld.starts_with(&[1, 1]),
+        "{runs} {withheld:?}"
     );
 }

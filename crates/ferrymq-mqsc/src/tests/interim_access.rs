@@ -9,10 +9,10 @@ use proptest::test_runner::{RngAlgorithm, TestRng};
 
 use crate::{InterimAccess, Rehearsal, opens_anything, parse};
 
-const BASE: &str = "DEFINE QLOCAL(PAY.EU);DEFINE QLOCAL('pay-slips');DEFINE QALIAS(IN) TARGET(PAY.EU);DEFINE CHANNEL(A) CHLTYPE(SVRCONN);ALTER QMGR AUTHREC(ENABLED)";
+pub(super) const BASE: &str = "DEFINE QLOCAL(PAY.EU);DEFINE QLOCAL('pay-slips');DEFINE QALIAS(IN) TARGET(PAY.EU);DEFINE CHANNEL(A) CHLTYPE(SVRCONN);ALTER QMGR AUTHREC(ENABLED)";
 
 /// `#` stands for the object type and a user.
-const COMMANDS: &str = "\
+pub(super) const COMMANDS: &str = "\
 DEFINE CHANNEL(A) CHLTYPE(SVRCONN) REPLACE
 DEFINE CHANNEL(B) CHLTYPE(SVRCONN) MCAUSER('eve') REPLACE
 ALTER CHANNEL(A) CHLTYPE(SVRCONN) MCAUSER('bob')
@@ -39,7 +39,10 @@ SET AUTHREC PROFILE('pay-slips') # AUTHADD(NONE)
 DELETE AUTHREC PROFILE('pay-slips') #";
 
 /// The state after each command that is accepted.
-fn run(definitions: &mut Rehearsal, script: &str) -> Vec<(QueueManager, Option<DefinitionKey>)> {
+pub(super) fn run(
+    definitions: &mut Rehearsal,
+    script: &str,
+) -> Vec<(QueueManager, Option<DefinitionKey>)> {
     let script = script.replace('#', "OBJTYPE(QUEUE) PRINCIPAL('eve')");
     let state = |command| {
         let action = parse(command).unwrap().action().unwrap();
@@ -50,7 +53,7 @@ fn run(definitions: &mut Rehearsal, script: &str) -> Vec<(QueueManager, Option<D
 }
 
 /// Who can get from which local queue.
-fn reachable(objects: &QueueManager) -> BTreeSet<String> {
+pub(super) fn reachable(objects: &QueueManager) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     for (name, channel) in objects
         .channels
@@ -241,6 +244,10 @@ fn regression_a_queue_is_restricted_before_messages_are_redirected_to_it() {
         ("DEFINE QALIAS(NEW) TARGET(OPEN)", false),
         ("ALTER QLOCAL(PAY.EU) BOQNAME(OPEN)", false),
         ("ALTER QREMOTE(R) XMITQ(OPEN)", false),
+        ("DEFINE QALIAS(IN) LIKE(SAME) REPLACE", false),
+        ("ALTER QREMOTE(R) RNAME(OPEN) RQMNAME(QM)", false),
+        ("ALTER QREMOTE(R) RQMNAME(OPEN)", false),
+        ("DEFINE QALIAS('new-in') TARGET(OPEN)", false),
         ("DEFINE QALIAS(SAME) TARGET(OPEN) REPLACE", true),
     ] {
         let states = run(
@@ -248,9 +255,8 @@ fn regression_a_queue_is_restricted_before_messages_are_redirected_to_it() {
             &format!("{command};DELETE AUTHREC PROFILE(OPEN) #"),
         );
         let mut access = InterimAccess::new(base.queue_manager(), &states[1].0);
-        access.note_action(&parse(command).unwrap().action().unwrap());
         assert_eq!(
-            access.check(&states[0].0, &[]).is_ok(),
+            access.check(&states[0].0, states[0].1.as_slice()).is_ok(),
             is_safe,
             "{command}"
         );

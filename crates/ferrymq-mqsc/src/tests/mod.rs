@@ -26,6 +26,7 @@ mod redelivery;
 mod replicas;
 mod reporting;
 mod round_trip;
+mod script_failures;
 mod scripts;
 mod shapes;
 mod topics;

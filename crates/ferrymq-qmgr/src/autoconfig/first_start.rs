@@ -70,10 +70,8 @@ fn first_restriction<'a>(
     deferred: &'a [Step],
 ) -> Option<&'a Step> {
     let definitions = server.host().metadata().definitions();
-    let (restrictions, objects) = (
-        Restrictions::new(&[]),
-        definitions.queue_managers.get(name)?,
-    );
+    let objects = definitions.queue_managers.get(name)?;
+    let restrictions = Restrictions::new(objects, &[]);
     deferred
         .iter()
         .find(|it| restrictions.is_missed(objects, &it.command, ReasonCode::NODES_TOO_OLD))

@@ -16,7 +16,7 @@ use super::moves::{Moves, is_drained, keep_messages, omit, spare_all_queues};
 use super::progress_file::ProgressFile;
 use super::unfinished::Unfinished;
 use crate::commands::CommandServer;
-use crate::commands::stages::{Refusal, Rules, RunStage, StageResult, run_stage};
+use crate::commands::stages::{History, Refusal, Rules, RunStage, StageResult, run_stage};
 use crate::error::RunError;
 use crate::host::Host;
 
@@ -135,6 +135,8 @@ pub(crate) struct Runner<'a> {
     progress: Progress,
     unfinished: Unfinished,
     is_resumed: bool,
+    /// The `MOVE` commands before the next stage.
+    past_moves: Vec<String>,
 }
 
 impl<'a> Runner<'a> {
@@ -167,6 +169,7 @@ impl<'a> Runner<'a> {
             progress,
             unfinished: Unfinished::load(host, scripts, name)?,
             is_resumed,
+            past_moves: Vec::new(),
         })
     }
 
@@ -300,6 +303,9 @@ impl<'a> Runner<'a> {
         while let Some(first) = self.commands.get_mut(self.progress.next) {
             let start = self.progress.next;
             for (position, command) in self.written.iter().enumerate().take(start).skip(noted) {
+                if let Ok(Statement::MoveQueue { .. }) = parse(command) {
+                    self.past_moves.push(command.clone());
+                }
                 match self.progress.refusals.get(&position) {
                     Some(it) => guard.note(command, it.reason(), &it.lines),
                     None => guard.note(command, ReasonCode::NONE, &[]),
@@ -363,6 +369,7 @@ impl<'a> Runner<'a> {
                 self.run_patiently(
                     Rules {
                         is_repeat,
+                        must_finish: self.unfinished.exists(),
                         ..self.rules
                     },
                     &[],
@@ -380,12 +387,17 @@ impl<'a> Runner<'a> {
     ) -> Result<Result<StageResult, Failure>, RunError> {
         let (host, name) = (self.server.host(), self.name);
         let (mut repeats, mut has_warned) = (0..REPEATS_MAX, false);
+        let history = History {
+            replaced: replaced.to_vec(),
+            moves: self.past_moves.clone(),
+            stopped: Vec::from_iter(self.progress.stopped.clone()),
+        };
         loop {
             let rest = self
                 .commands
                 .get_mut(self.progress.next..)
                 .unwrap_or_default();
-            let cause = match run_where_active(self.server, name, rest, rules, replaced).await {
+            let cause = match run_where_active(self.server, name, rest, rules, &history).await {
                 Err(cause) if host.is_configured(name) => cause,
                 // In a new cluster, the restriction is accepted once all nodes run at the same time.
                 Ok(stage)
@@ -468,7 +480,7 @@ impl<'a> Runner<'a> {
                     self.name,
                     std::slice::from_mut(command),
                     self.rules,
-                    &[],
+                    &History::default(),
                 )
                 .await
                 {
@@ -490,10 +502,10 @@ async fn run_where_active(
     name: &QueueManagerName,
     commands: &mut [String],
     rules: Rules,
-    replaced: &[String],
+    history: &History,
 ) -> Result<StageResult, Failure> {
     if let Some(local) = server.queue_managers().local(name) {
-        return Box::pin(run_stage(server, &local, commands, rules, replaced)).await;
+        return Box::pin(run_stage(server, &local, commands, rules, history)).await;
     }
     if server.host().is_replicated(name) {
         spare_all_queues(name, commands);
@@ -507,7 +519,7 @@ async fn run_where_active(
     let call = RunStage {
         commands,
         rules,
-        replaced: replaced.to_vec(),
+        history: history.clone(),
     };
     let answer = server.replication().ask_member(name, 0, &call);
     let answer = server.host().shutdown().run_until_cancelled(answer).await;

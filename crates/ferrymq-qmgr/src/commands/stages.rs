@@ -2,6 +2,7 @@
 //!
 //! A stage is either one command that acts on messages or channels, or all definitions up to the next such command.
 
+mod failures;
 mod rehearsal;
 
 use std::collections::BTreeMap;
@@ -9,9 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_engine::Failure;
-use ferrymq_mqsc::{
-    Answer, Restrictions, Statement, is_interruption, parse, runs_alone, without_secrets,
-};
+use ferrymq_mqsc::{Answer, Statement, is_interruption, parse, runs_alone, without_secrets};
 use ferrymq_objects::{DeleteKind, KeptKind, KeptName, ObjectClass, ObjectKind, RETAINED_QUEUE};
 use ferrymq_types::{QueueName, ReasonCode, mqrccf};
 use futures::FutureExt as _;
@@ -24,6 +23,7 @@ use crate::engine_thread::handle::{stopping, unexpected};
 use crate::queue_managers::LocalQueueManager;
 use crate::replication::MemberCall;
 use crate::subscriptions;
+pub(super) use failures::StageFailures;
 
 /// The author of the commands, for the log and the account.
 const WHO: &str = "autoconfig";
@@ -55,6 +55,23 @@ pub(crate) struct Rules {
     /// The scripts have a restriction that cannot be read.
     #[prost(bool, tag = "5")]
     pub(crate) has_unread: bool,
+    /// The queue manager serves only after a complete run, so a failed restriction ends this one.
+    #[prost(bool, tag = "6")]
+    pub(crate) must_finish: bool,
+}
+
+/// What came before the remaining commands.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct History {
+    /// For a rehearsal, the definitions of an unfinished run of other scripts.
+    #[prost(string, repeated, tag = "1")]
+    pub(crate) replaced: Vec<String>,
+    /// The `MOVE` commands of earlier stages.
+    #[prost(string, repeated, tag = "2")]
+    pub(crate) moves: Vec<String>,
+    /// The channels that earlier stages have stopped.
+    #[prost(string, repeated, tag = "3")]
+    pub(crate) stopped: Vec<String>,
 }
 
 impl Rules {
@@ -100,7 +117,7 @@ pub(crate) struct StageResult {
     /// By position. Commands of later stages that are among them must not run.
     #[prost(btree_map = "uint32, message", tag = "2")]
     pub(crate) refusals: BTreeMap<u32, Refusal>,
-    /// Describes the first restriction that has failed. It keeps back the rest of its stage.
+    /// Describes the first restriction that fails in a rehearsal, or that has ended the stage.
     #[prost(string, optional, tag = "3")]
     pub(crate) missed: Option<String>,
     #[prost(message, required, tag = "4")]
@@ -114,8 +131,8 @@ pub(crate) struct RunStage {
     pub(crate) commands: Vec<String>,
     #[prost(message, required, tag = "2")]
     pub(crate) rules: Rules,
-    #[prost(string, repeated, tag = "3")]
-    pub(crate) replaced: Vec<String>,
+    #[prost(message, required, tag = "4")]
+    pub(crate) history: History,
 }
 
 impl MemberCall for RunStage {
@@ -133,14 +150,14 @@ impl RunStage {
     ) -> Result<StageResult, Failure> {
         let owner = server.clone();
         let stage = async move {
-            run_stage(&owner, &local, &self.commands, self.rules, &self.replaced).await
+            run_stage(&owner, &local, &self.commands, self.rules, &self.history).await
         };
         let task = server.host().tasks().spawn(stage);
         task.await.map_err(|_| unexpected())?
     }
 }
 
-/// Runs the first stage of `commands`. A rehearsal compares them with `replaced`, the definitions of an unfinished run.
+/// Runs the first stage of `commands`.
 ///
 /// # Errors
 /// The stage was interrupted, and may or may not have taken effect.
@@ -149,7 +166,7 @@ pub(crate) async fn run_stage(
     local: &LocalQueueManager,
     commands: &[String],
     rules: Rules,
-    replaced: &[String],
+    history: &History,
 ) -> Result<StageResult, Failure> {
     // A stage whose caller has left may still be running.
     let _turn = server.script_turn(local.handle.name()).await;
@@ -161,58 +178,27 @@ pub(crate) async fn run_stage(
         seen: u64::MAX,
     };
     if rules.is_rehearsal {
-        return rehearsal::run(&executor, commands, replaced, rules)
+        return rehearsal::run(&executor, commands, &history.replaced, rules)
             .boxed()
             .await;
     }
-    let objects = local.handle.objects();
-    let restrictions = Restrictions::new(commands);
-    let missed = |position: usize, it: &Answer| {
-        let is_withheld = it.lines.iter().any(|line| line.starts_with("FMQ8317E"));
-        let command = commands
-            .get(position)
-            .filter(|_| !(rules.is_strict || is_withheld))?;
-        restrictions
-            .is_missed(&objects, command, it.reason)
-            .then(|| describe_missed(command, it))
-    };
-    let withheld = |position: usize, it: &Answer| {
-        let command = commands.get(position).filter(|_| !rules.is_strict);
-        command
-            .map(|command| restrictions.withheld(&objects, command, it.reason))
-            .unwrap_or_default()
-    };
-    let is_fatal = |position: usize, it: &Answer| {
-        is_interruption(it.reason)
-            || (rules.is_fatal(it.reason) && rules.is_failure(commands.get(position), it.reason))
-            || missed(position, it).is_some()
-    };
-    let (length, mut refusals) = executor
-        .run_stage(commands, &is_fatal, &withheld)
-        .boxed()
-        .await?;
+    let mut failures = StageFailures::new(local, commands, rules, history);
+    let (length, mut refusals) = executor.run_stage(commands, &mut failures).boxed().await?;
     if let Some((_, it)) = refusals.iter().find(|(_, it)| is_interruption(it.reason)) {
         return Err(it.reason.into());
     }
     if !refusals.is_empty() && !local.handle.await_earlier_jobs().await {
         return Err(stopping());
     }
-    let removals = refusals
-        .iter()
-        .flat_map(|(position, it)| withheld(*position, it));
-    let of_later_stages = Vec::from_iter(removals.filter(|(it, _)| *it >= length));
-    let missed = refusals
-        .iter()
-        .find_map(|(position, it)| missed(*position, it));
     refusals.retain(|(position, it)| rules.is_failure(commands.get(*position), it.reason));
-    refusals.extend(of_later_stages);
+    refusals.extend(failures.withheld(length).await.split_off(&length));
     let refusals = refusals
         .into_iter()
         .map(|(position, it)| (number(position), Refusal::new(it.reason, it.lines)));
     Ok(StageResult {
         length: number(length),
         refusals: refusals.collect(),
-        missed,
+        missed: failures.missed(),
         ..StageResult::default()
     })
 }
@@ -259,8 +245,7 @@ impl Executor<'_> {
     async fn run_stage(
         &self,
         commands: &[String],
-        is_fatal: &(impl Fn(usize, &Answer) -> bool + Sync),
-        withheld: &(impl Fn(usize, &Answer) -> BTreeMap<usize, Answer> + Sync),
+        failures: &mut StageFailures<'_>,
     ) -> Result<(usize, Refusals), Failure> {
         if let Some(Ok(Statement::MoveQueue {
             from,
@@ -285,14 +270,16 @@ impl Executor<'_> {
                 break;
             }
         }
-        let applied = Box::pin(self.apply_accepted(&planned, is_fatal, withheld)).await;
+        let applied = Box::pin(self.apply_accepted(&planned, failures)).await;
         let mut refusals = applied.map_err(|error| error.reason)?;
-        let mut has_ended = refusals
-            .iter()
-            .any(|(position, it)| is_fatal(*position, it));
+        let mut withheld = failures.withheld(length).await;
         for (position, command) in others {
-            if has_ended {
+            if failures.has_ended() {
                 break;
+            }
+            if let Some(answer) = withheld.remove(&position) {
+                refusals.push((position, answer));
+                continue;
             }
             let answer =
                 Box::pin(run(self.server, self.local, command, WHO, None, EVERYTHING)).await;
@@ -300,7 +287,7 @@ impl Executor<'_> {
                 .get(position.saturating_add(1)..length)
                 .unwrap_or_default();
             if !(answer.is_done() || is_deleted_by(command, answer.reason, later)) {
-                has_ended = is_fatal(position, &answer);
+                failures.note(position, &answer);
                 refusals.push((position, answer));
             }
         }
@@ -359,13 +346,8 @@ impl Executor<'_> {
             Statement::NotSupported { what } if Answer::not_supported(&what).is_done() => {
                 Order::AfterPlan
             }
-            Statement::Define { .. }
-            | Statement::Alter { .. }
-            | Statement::AlterQueueManager { .. }
-            | Statement::Delete { .. }
-            | Statement::ChangeAuthorities { .. }
-            | Statement::SetChannelRule { .. }
-            | Statement::NotSupported { .. } => Order::InPlan,
+            Statement::NotSupported { .. } => Order::InPlan,
+            _ if statement.action().is_some() => Order::InPlan,
             _ => Order::AfterPlan,
         })
     }

@@ -330,14 +330,14 @@ async fn regression_a_cancelled_script_leaves_no_channel_half_way() {
         &sender("OLD"),
     ];
     assert_eq!(run(&rig, &earlier).await, [0; 0]);
-    // The rehearsal does not foresee that the MOVE fails.
-    assert_eq!(fill(&rig, 0, "PRIVATE").await, 0);
-    let script = [
+    let unfinished = [
         "STOP CHANNEL(BOB)",
         "STOP CHANNEL(EVE) IGNSTATE(YES)",
-        "MOVE QLOCAL(PRIVATE) TOQLOCAL(NONE)",
-        "DELETE QLOCAL(PRIVATE)",
-        "DEFINE QALIAS(PRIVATE) TARGET(Q)",
+        "CLEAR QLOCAL(NONE)",
+    ];
+    assert_eq!(run_on(&rig, 0, &unfinished, true).await, [2]);
+    let script = [
+        "ALTER CHANNEL(BOD) CHLTYPE(SVRCONN) MCAUSER('few')",
         GRANTS[1],
         &sender("NEW"),
         "STOP CHANNEL(OLD)",
@@ -348,7 +348,7 @@ async fn regression_a_cancelled_script_leaves_no_channel_half_way() {
         "START CHANNEL(ALICE)",
         "START CHANNEL(BOB)",
     ];
-    assert_eq!(run(&rig, &script).await, Vec::from_iter(2..11));
+    assert_eq!(run(&rig, &script).await, Vec::from_iter(0..7));
     let is_stopped = |name: &str| member(&rig, 0).channels.is_stopped(&name.parse().unwrap());
     assert_eq!(
         ["ALICE", "BOB", "OLD", "EVE", "ENDED"].map(is_stopped),
@@ -467,6 +467,51 @@ async fn regression_a_queue_that_stays_keeps_the_record_that_closes_it() {
     assert_eq!(exported(&rig), before);
     assert_eq!(rig.drain("PRIVATE").await.len(), 1);
     assert_eq!(run(&rig, &[script[1], script[0]]).await, [0; 0]);
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn regression_a_script_completes_what_it_has_begun_although_a_restriction_fails() {
+    let rig = Rig::start().await;
+    let subscribe = "DEFINE SUB(S) TOPICSTR('s') DEST(PRIVATE)";
+    assert_eq!(run(&rig, &[subscribe]).await, [0; 0]);
+    assert_eq!(fill(&rig, 0, "PRIVATE").await, 0);
+    let before = exported(&rig);
+    let script = |deletion, alias, grant| {
+        let mut script = vec![
+            "STOP CHANNEL(BOB)",
+            "DELETE SUB(S)",
+            "ALTER QLOCAL(Q) GET(DISABLED)",
+            "MOVE QLOCAL(PRIVATE) TOQLOCAL(NONE)",
+            deletion,
+            alias,
+            subscribe,
+            "CLEAR QLOCAL(Q)",
+            "ALTER QLOCAL(Q) GET(ENABLED)",
+            "START CHANNEL(BOB)",
+        ];
+        script.insert(grant, GRANTS[1]);
+        script
+    };
+    for deletion in ["DELETE QLOCAL(PRIVATE)", "DELETE QLOCAL(PRIVATE) PURGE"] {
+        for grant in 5..=10 {
+            let script = script(deletion, "DEFINE QALIAS(PRIVATE) TARGET(Q)", grant);
+            assert_eq!(
+                run(&rig, &script).await,
+                [3, 4, 5, grant.max(6)],
+                "{script:?}"
+            );
+            assert_eq!(exported(&rig), before, "{script:?}");
+            assert!(!member(&rig, 0).channels.is_stopped(&"BOB".parse().unwrap()));
+        }
+    }
+    // This alias was to reach the same messages, so the grant applies.
+    let renamed = script(
+        "DELETE QLOCAL(PRIVATE)",
+        "DEFINE QALIAS(PRIVATE) TARGET(NONE)",
+        6,
+    );
+    assert_eq!(run(&rig, &renamed).await, [3, 4, 5]);
     rig.stop().await;
 }
 

@@ -11,6 +11,7 @@ use tracing::warn;
 
 use super::check::{self, Checked, Purpose};
 use super::{Failure, PlanCall, Refusals, apply};
+use crate::commands::stages::StageFailures;
 use crate::commands::{EVERYTHING, Executor, note, run_all};
 use crate::error::call_error_with;
 
@@ -18,24 +19,22 @@ use crate::error::call_error_with;
 const CONFLICTS_MAX: usize = 64;
 
 impl Executor<'_> {
-    /// Applies the commands that are not refused, or none if a refusal `is_fatal`. Returns the refusals, with those of the commands that are `withheld` after another.
+    /// Applies the commands that are not refused, or none if a refusal ends the stage. Returns the refusals, with those of withheld commands.
     pub(in crate::commands) async fn apply_accepted(
         &self,
         commands: &Subset,
-        is_fatal: &(impl Fn(usize, &Answer) -> bool + Sync),
-        withheld: &(impl Fn(usize, &Answer) -> BTreeMap<usize, Answer> + Sync),
+        failures: &mut StageFailures<'_>,
     ) -> Result<Refusals, CallError> {
         if commands.positions.is_empty() {
             return Ok(Vec::new());
         }
         let (mut excluded, mut conflicts) = (BTreeMap::new(), 0..CONFLICTS_MAX);
         loop {
-            let refusals =
-                match Box::pin(self.try_accepted(commands, &excluded, is_fatal, withheld)).await {
-                    Ok(refusals) => return Ok(refusals),
-                    Err(Failure::Whole(error)) => return Err(error),
-                    Err(Failure::Refused(refusals)) => refusals,
-                };
+            let refusals = match Box::pin(self.try_accepted(commands, &excluded, failures)).await {
+                Ok(refusals) => return Ok(refusals),
+                Err(Failure::Whole(error)) => return Err(error),
+                Err(Failure::Refused(refusals)) => refusals,
+            };
             // Each attempt that excludes no further command counts as a conflict.
             let conflict = refusals.iter().find(|(position, it)| {
                 it.reason == ReasonCode::CHANGED_MEANWHILE || excluded.contains_key(position)
@@ -53,8 +52,7 @@ impl Executor<'_> {
         &self,
         commands: &Subset,
         excluded: &BTreeMap<usize, Answer>,
-        is_fatal: &(impl Fn(usize, &Answer) -> bool + Sync),
-        withheld: &(impl Fn(usize, &Answer) -> BTreeMap<usize, Answer> + Sync),
+        failures: &mut StageFailures<'_>,
     ) -> Result<Refusals, Failure> {
         // A node that has just started may be behind.
         let current = Box::pin(self.server.host().metadata().current()).await;
@@ -68,15 +66,16 @@ impl Executor<'_> {
             .partition(|(position, _)| checked.needs.positions.binary_search(position).is_ok());
         let mut refused = excluded.clone();
         refused.extend(candidates.renumber(early));
-        let dependent = refused
-            .iter()
-            .flat_map(|(position, it)| withheld(*position, it));
-        Failure::unless_empty(
-            dependent
-                .filter(|(it, _)| !excluded.contains_key(it))
-                .collect(),
-        )?;
-        let may_apply = !refused.iter().any(|(position, it)| is_fatal(*position, it));
+        // After a late refusal, the others may not be final.
+        if late.is_empty() {
+            for (position, answer) in &refused {
+                failures.note(*position, answer);
+            }
+            let mut withheld = failures.withheld(0).await;
+            withheld.retain(|it, _| candidates.positions.binary_search(it).is_ok());
+            Failure::unless_empty(Vec::from_iter(withheld))?;
+        }
+        let may_apply = late.is_empty() && !failures.has_ended();
         // A deletion that runs singly may yet fail, and later commands then find its object and records.
         if may_apply
             && obstacle(&checked).is_some()
@@ -93,37 +92,23 @@ impl Executor<'_> {
         let accepted = commands.without(&refused);
         if let Err(error) = current {
             // After a power cut, the first node has no majority, and its unchanged scripts must still start their channels.
-            if !(may_apply && late.is_empty() && accepted.call(self).skip_unchanged(&checked).await)
-            {
+            if !(may_apply && accepted.call(self).skip_unchanged(&checked).await) {
                 return Err(Failure::whole(error.reason(), error.to_string()));
             }
         } else if !late.is_empty() {
             return Err(Failure::Refused(candidates.renumber(late)));
         } else if may_apply {
-            let is_fatal = |index: usize, answer: &Answer| {
-                accepted
-                    .positions
-                    .get(index)
-                    .is_some_and(|it| is_fatal(*it, answer))
+            let failed = match Box::pin(accepted.call(self).commit(
+                checked,
+                &accepted.positions,
+                failures,
+            ))
+            .await
+            {
+                Err(Failure::Refused(late)) => Err(Failure::Refused(accepted.renumber(late))),
+                other => other,
             };
-            let withheld = |index: usize, answer: &Answer| {
-                let found = accepted
-                    .positions
-                    .get(index)
-                    .into_iter()
-                    .flat_map(|it| withheld(*it, answer));
-                found
-                    .filter_map(|(position, it)| {
-                        Some((accepted.positions.binary_search(&position).ok()?, it))
-                    })
-                    .collect()
-            };
-            let failed =
-                match Box::pin(accepted.call(self).commit(checked, &is_fatal, &withheld)).await {
-                    Err(Failure::Refused(late)) => Err(Failure::Refused(accepted.renumber(late))),
-                    other => other,
-                };
-            refused.extend(accepted.renumber(failed?));
+            refused.extend(failed?);
         }
         for (position, command) in commands.numbered() {
             if let Some(answer) = refused.get(&position) {
@@ -136,12 +121,12 @@ impl Executor<'_> {
 }
 
 impl PlanCall<'_> {
-    /// Returns the commands that failed although others were applied.
+    /// Returns the commands that failed although others were applied, by their `positions` in the script.
     async fn commit(
         &self,
         checked: Checked,
-        is_fatal: &(impl Fn(usize, &Answer) -> bool + Sync),
-        withheld: &(impl Fn(usize, &Answer) -> BTreeMap<usize, Answer> + Sync),
+        positions: &[usize],
+        failures: &mut StageFailures<'_>,
     ) -> Result<Refusals, Failure> {
         let Some(obstacle) = obstacle(&checked) else {
             drop(checked);
@@ -157,7 +142,7 @@ impl PlanCall<'_> {
         if self.commands.len() > 1 && (cluster.is_some() || self.local.handle.is_replicated()) {
             warn!(id = "FMQ9104W", qmgr = %self.local.handle.name(), "the definitions of the startup scripts take effect one by one, because {obstacle}");
         }
-        Box::pin(self.run_one_by_one(is_fatal, withheld)).await
+        Box::pin(self.run_one_by_one(positions, failures)).await
     }
 
     /// Returns whether the commands change no definition. They then only have their effects on messages.
@@ -173,23 +158,24 @@ impl PlanCall<'_> {
 
     async fn run_one_by_one(
         &self,
-        is_fatal: &(impl Fn(usize, &Answer) -> bool + Sync),
-        withheld: &(impl Fn(usize, &Answer) -> BTreeMap<usize, Answer> + Sync),
+        positions: &[usize],
+        failures: &mut StageFailures<'_>,
     ) -> Result<Refusals, Failure> {
-        let mut answers = Vec::with_capacity(self.commands.len());
-        let (mut guard, mut skipped) = (ScriptGuard::default(), BTreeMap::new());
+        let (mut guard, mut refusals) = (ScriptGuard::default(), Vec::new());
+        let numbered = Vec::from_iter(positions.iter().copied().zip(self.commands.iter().cloned()));
         // An application can make a deletion fail after its check.
-        let parts = self.commands.split_inclusive(|it| deletes(it));
+        let parts = numbered.split_inclusive(|(_, it)| deletes(it));
         for some in Vec::from_iter(parts.flat_map(|it| it.chunks(PROPOSED_TOGETHER_MAX))) {
-            let mut has_ended = false;
-            let wanted = (answers.len()..)
-                .zip(some)
-                .filter(|(it, _)| !skipped.contains_key(it));
+            let mut withheld = failures.withheld(some.first().map_or(0, |it| it.0)).await;
+            if failures.has_ended() {
+                break;
+            }
+            let wanted = some.iter().filter(|(it, _)| !withheld.contains_key(it));
             let wanted = Vec::from_iter(wanted.map(|(_, it)| it.clone()));
             let batch = run_all(self.server, self.local, &wanted, self.who, None, self.seen);
             let mut batch = Box::pin(batch).await.into_iter();
-            for command in some {
-                let Some(answer) = skipped.remove(&answers.len()).or_else(|| batch.next()) else {
+            for (position, command) in some {
+                let Some(answer) = withheld.remove(position).or_else(|| batch.next()) else {
                     break;
                 };
                 guard.note(command, answer.reason, &answer.lines);
@@ -197,17 +183,12 @@ impl PlanCall<'_> {
                     return Err(Failure::whole(answer.reason, answer.lines.join(" ")));
                 }
                 if !answer.is_done() {
-                    has_ended |= is_fatal(answers.len(), &answer);
-                    skipped.extend(withheld(answers.len(), &answer));
+                    failures.note(*position, &answer);
+                    refusals.push((*position, answer));
                 }
-                answers.push(answer);
-            }
-            if has_ended {
-                break;
             }
         }
-        let numbered = answers.into_iter().enumerate();
-        Ok(numbered.filter(|(_, it)| !it.is_done()).collect())
+        Ok(refusals)
     }
 
     fn log_warnings(&self, remarks: &[OperatorMessage]) {

@@ -52,7 +52,7 @@ pub(super) async fn run(
         .get(executor.name())
         .cloned()
         .ok_or_else(unexpected)?;
-    let restrictions = Restrictions::new(commands);
+    let restrictions = Restrictions::new(&before, commands);
     let mut last_separator = 0;
     for (position, text) in (0..).zip(commands) {
         let Ok(statement) = parse(text) else { continue };
@@ -72,7 +72,7 @@ pub(super) async fn run(
         }
         let mut withheld = BTreeMap::new();
         if let Err(answer) = Box::pin(script.add(executor, &objects, &statement)).await {
-            withheld = restrictions.withheld(&before, text, answer.reason);
+            withheld = restrictions.withheld(text, answer.reason);
             if restrictions.is_missed(&objects, text, answer.reason)
                 || (rules.is_strict && !withheld.is_empty())
             {
@@ -91,7 +91,7 @@ pub(super) async fn run(
             }
         ) {
             // If it fails after all, the removals of earlier stages cannot be taken back.
-            withheld = restrictions.withheld(&before, text, ReasonCode::Q_NOT_EMPTY);
+            withheld = restrictions.withheld(text, ReasonCode::Q_NOT_EMPTY);
             withheld.retain(|other, _| number(*other) < last_separator);
         }
         // With `strict`, a failed deletion ends the scripts.
@@ -277,7 +277,6 @@ impl Script {
             let obstacle = stage.obstacle(&state);
             for command in &stage.accepted {
                 drop(apply(&mut state, command));
-                access.note_action(&command.action);
                 if let Some(obstacle) = obstacle
                     && let Err(exposed) =
                         access.check(&*own(&state)?, command.action.key().as_slice())

@@ -31,7 +31,7 @@ struct ImportDocument {
     unsupported: usize,
     wrong: usize,
     dry_run: bool,
-    /// Valid commands were left out, because they could expose messages.
+    /// No command has run, because the script could expose messages.
     cancelled: bool,
 }
 
@@ -80,7 +80,7 @@ pub(super) async fn run(
         Translated::Left { .. } => None,
     }));
     let texts = Vec::from_iter(script.iter().map(|it| it.text.clone()));
-    let restrictions = Restrictions::new(&texts);
+    let restrictions = Restrictions::new(definitions.queue_manager(), &texts);
     let node = match &target {
         Some((connected, _)) => {
             Box::pin(restrictions::ask_node(invocation, connected, &script)).await?
@@ -101,13 +101,16 @@ pub(super) async fn run(
     if let Some(target) = target {
         match stages::atomic_stages(&original, &definitions, &statements, node.takes_plans) {
             Ok(stages) => {
-                execution = Some(Execution::new(
-                    target,
-                    &original,
-                    &statements,
-                    &restrictions,
-                    stages,
-                ))
+                execution = Some(
+                    Box::pin(Execution::new(
+                        invocation,
+                        target,
+                        &original,
+                        &statements,
+                        stages,
+                    ))
+                    .await?,
+                );
             }
             Err((position, why)) => {
                 if let Some(line) = lines.get_mut(position) {
@@ -139,11 +142,6 @@ pub(super) async fn run(
     invocation.done = None;
     for exposure in newly_exposed(original.queue_manager(), definitions.queue_manager()) {
         invocation.output.remark(&format!("warning: {exposure}"));
-    }
-    if execution.is_some_and(|it| it.is_cancelled()) {
-        cancellation = Some(
-            "the rest of the import is cancelled, because it could expose messages; correct the refusal above, and import the commands that have not run",
-        );
     }
     if let Some(remark) = cancellation {
         invocation.output.remark(remark);

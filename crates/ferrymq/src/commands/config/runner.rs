@@ -177,9 +177,14 @@ impl Runner {
                 .any(|it| attribute(it, "STATUS") == Some("STOPPED")))
     }
 
-    /// Removes every pending command that equals `statement`.
-    pub(super) fn withdraw(&mut self, statement: &Statement) {
-        self.pending.retain(|it| it != statement);
+    /// Replaces the commands that have not been sent with some of them.
+    pub(super) fn narrow_to(&mut self, pending: VecDeque<Statement>) {
+        self.pending = pending;
+    }
+
+    /// Whether all further changes are refused.
+    pub(super) const fn is_interrupted(&self) -> bool {
+        self.guard.is_interrupted()
     }
 
     /// Whether the next command has already run, in one request with the previous one.
@@ -187,7 +192,7 @@ impl Runner {
         !self.answers.is_empty()
     }
 
-    /// Takes an invalid command of the script, at its turn.
+    /// Takes a command of the script that is not sent, at its turn.
     pub(super) fn skip(&mut self, command: &str) {
         self.guard.note_skipped(command);
     }

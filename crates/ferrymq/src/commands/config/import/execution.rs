@@ -1,63 +1,78 @@
-//! Runs the commands of an import, and cancels the rest if a restriction fails.
+//! Runs the commands of an import, without those that a failure makes unsafe.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use ferrymq_mqsc::{Rehearsal, Restrictions, Statement};
-use ferrymq_types::{ChannelName, ReasonCode};
+use ferrymq_mqsc::{Rehearsal, Restrictions, ScriptFailures, Statement};
+use ferrymq_types::ReasonCode;
 
 use super::stages::{NO_PLANS, Stage};
 use crate::commands::config::Runner;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation};
 
-const NOT_RUN: &str = "Not run, because the import is cancelled.";
-
 pub(super) struct Execution<'a> {
     runner: Runner,
     script: &'a [Option<Statement>],
-    restrictions: &'a Restrictions<'a>,
     stages: VecDeque<Stage>,
+    /// The commands that are in no stage, and are still to be answered by the runner.
+    singles: BTreeMap<usize, &'a Statement>,
     /// With the commands that have succeeded.
     reached: Rehearsal,
+    failures: ScriptFailures,
+    has_new_failure: bool,
     /// The refusal, if any, of each command of the current stage, and of those that are withheld.
     results: BTreeMap<usize, Option<String>>,
-    /// The channels that the import has stopped.
-    stopped: BTreeSet<ChannelName>,
-    is_cancelled: bool,
 }
 
 impl<'a> Execution<'a> {
     /// `version` is that of `before`.
-    pub(super) fn new(
+    pub(super) async fn new(
+        invocation: &Invocation,
         (connected, version): (Connected, u64),
         before: &Rehearsal,
         script: &'a [Option<Statement>],
-        restrictions: &'a Restrictions<'a>,
         stages: Vec<Stage>,
-    ) -> Self {
-        let planned = BTreeSet::from_iter(stages.iter().flatten());
-        let others = script
-            .iter()
-            .enumerate()
-            .filter(|(position, _)| !planned.contains(position));
-        Self {
-            runner: Runner::new(
-                connected,
-                version,
-                others.filter_map(|(_, it)| it.clone()).collect(),
-            ),
-            script,
-            restrictions,
-            stages: stages.into(),
-            reached: before.clone(),
-            results: BTreeMap::new(),
-            stopped: BTreeSet::new(),
-            is_cancelled: false,
+    ) -> Result<Self, Failure> {
+        let mut singles = BTreeMap::from_iter(
+            script
+                .iter()
+                .enumerate()
+                .filter_map(|(position, it)| Some((position, it.as_ref()?))),
+        );
+        for position in stages.iter().flatten() {
+            singles.remove(position);
         }
-    }
-
-    pub(super) const fn is_cancelled(&self) -> bool {
-        self.is_cancelled
+        let runner = Runner::new(
+            connected,
+            version,
+            singles.values().copied().cloned().collect(),
+        );
+        let mut stopped = BTreeSet::new();
+        for statement in singles.values() {
+            if let Statement::StartChannel { name, .. } = statement
+                && runner.is_stopped(invocation, name).await?
+            {
+                stopped.insert(name.clone());
+            }
+        }
+        let texts = Vec::from_iter(
+            script
+                .iter()
+                .map(|it| it.as_ref().map(ToString::to_string).unwrap_or_default()),
+        );
+        Ok(Self {
+            runner,
+            script,
+            stages: stages.into(),
+            singles,
+            reached: before.clone(),
+            failures: ScriptFailures::new(
+                Restrictions::new(before.queue_manager(), &texts),
+                stopped,
+            ),
+            has_new_failure: false,
+            results: BTreeMap::new(),
+        })
     }
 
     /// Takes each command in turn. Returns why it was refused, if it is valid and was.
@@ -71,14 +86,23 @@ impl<'a> Execution<'a> {
             self.runner.skip(text);
             return Ok(None);
         };
-        if !self.is_cancelled
-            && let Some(stage) = self.stages.pop_front_if(|it| it.first() == Some(&position))
-        {
-            Box::pin(self.run_stage(invocation, stage)).await?;
+        self.withhold_from(position);
+        if let Some(stage) = self.stages.pop_front_if(|it| it.first() == Some(&position)) {
+            Box::pin(self.run_stage(invocation, position, stage)).await?;
         }
-        let refusal = match self.results.remove(&position) {
-            Some(result) => result,
-            None => Box::pin(self.run_single(invocation, statement)).await?,
+        let refusal = if self.singles.remove(&position).is_some() {
+            let (reason, why) = Box::pin(self.runner.next_refusal(invocation))
+                .await?
+                .unzip();
+            if let Some(reason) = reason {
+                self.note_refusal(position, reason);
+            }
+            why
+        } else {
+            self.results
+                .remove(&position)
+                .flatten()
+                .inspect(|_| self.runner.skip(&statement.to_string()))
         };
         if let Some(action) = statement.action().filter(|_| refusal.is_none()) {
             drop(self.reached.apply(action));
@@ -86,46 +110,47 @@ impl<'a> Execution<'a> {
         Ok(refusal)
     }
 
-    async fn run_single(
-        &mut self,
-        invocation: &Invocation,
-        statement: &Statement,
-    ) -> Result<Option<String>, Failure> {
-        let restarts =
-            matches!(statement, Statement::StartChannel { name, .. } if self.stopped.remove(name));
-        if self.is_cancelled && !self.runner.is_ahead() {
-            if !restarts {
-                return Ok(Some(NOT_RUN.to_owned()));
-            }
-            self.runner.continue_with([statement.clone()].into());
-        }
-        if let Statement::StopChannel { name, .. } = statement
-            && !self.runner.is_stopped(invocation, name).await?
+    /// Takes back the commands from `next` on that depend on the failures so far.
+    fn withhold_from(&mut self, next: usize) {
+        if self.runner.is_ahead()
+            || self.runner.is_interrupted()
+            || !std::mem::take(&mut self.has_new_failure)
         {
-            self.stopped.insert(name.clone());
+            return;
         }
-        let (reason, why) = self.runner.next_refusal(invocation).await?.unzip();
-        if let Some(reason) = reason {
-            self.note_refusal(statement, reason);
+        self.failures.update(next);
+        let count = self.singles.len();
+        for (position, answer) in self.failures.withheld().range(next..) {
+            self.singles.remove(position);
+            self.results
+                .entry(*position)
+                .or_insert_with(|| Some(answer.lines.join(" ")));
         }
-        Ok(why)
+        if self.singles.len() < count {
+            self.runner
+                .narrow_to(self.singles.values().copied().cloned().collect());
+        }
     }
 
-    /// Repeats the plan without its refused commands, unless one is a restriction.
-    async fn run_stage(&mut self, invocation: &Invocation, stage: Stage) -> Result<(), Failure> {
+    /// Repeats the plan without its refused commands, and without those that depend on them.
+    async fn run_stage(
+        &mut self,
+        invocation: &Invocation,
+        first: usize,
+        stage: Stage,
+    ) -> Result<(), Failure> {
         let script = self.script;
-        while !self.is_cancelled {
+        loop {
+            self.withhold_from(first);
             let open = stage.iter().filter(|it| !self.results.contains_key(it));
             let rest =
                 Vec::from_iter(open.filter_map(|it| Some((*it, script.get(*it)?.as_ref()?))));
-            let Some(&(first, _)) = rest.first() else {
+            if rest.is_empty() {
                 break;
-            };
+            }
             let statements = Vec::from_iter(rest.iter().map(|(_, it)| *it));
             let Some(mut refusals) = self.runner.run_as_plan(invocation, &statements).await? else {
-                self.results.insert(first, Some(NO_PLANS.to_owned()));
-                self.is_cancelled = true;
-                break;
+                return Err(Failure::Usage(NO_PLANS.to_owned()));
             };
             if refusals.is_empty() {
                 self.results
@@ -143,7 +168,7 @@ impl<'a> Execution<'a> {
                         continue;
                     }
                     has_failed_deletion |= matches!(statement, Statement::Delete { .. });
-                    self.note_refusal(statement, reason);
+                    self.note_refusal(position, reason);
                     self.results.insert(position, Some(why));
                 }
             }
@@ -151,14 +176,9 @@ impl<'a> Execution<'a> {
         Ok(())
     }
 
-    fn note_refusal(&mut self, statement: &Statement, reason: ReasonCode) {
-        let (objects, command) = (self.reached.queue_manager(), statement.to_string());
-        self.is_cancelled |= self.restrictions.is_missed(objects, &command, reason);
-        for (position, answer) in self.restrictions.withheld(objects, &command, reason) {
-            if let Some(Some(removal)) = self.script.get(position) {
-                self.runner.withdraw(removal);
-                self.results.insert(position, Some(answer.lines.join(" ")));
-            }
-        }
+    fn note_refusal(&mut self, position: usize, reason: ReasonCode) {
+        self.failures
+            .note(self.reached.queue_manager(), position, reason);
+        self.has_new_failure = true;
     }
 }

@@ -31,7 +31,7 @@ pub(super) fn forecast(
     mut refusals: BTreeMap<usize, (ReasonCode, Vec<String>)>,
     before: &Rehearsal,
     script: &[ScriptCommand],
-    restrictions: &Restrictions<'_>,
+    restrictions: &Restrictions,
 ) -> Forecast {
     let (mut definitions, mut forecast) = (before.clone(), Forecast::default());
     for (position, command) in script.iter().enumerate() {
@@ -47,7 +47,7 @@ pub(super) fn forecast(
             // The node has not seen the script's other commands, such as a STOP that frees the object.
             continue;
         }
-        let withheld = restrictions.withheld(before.queue_manager(), &command.text, reason);
+        let withheld = restrictions.withheld(&command.text, reason);
         forecast
             .refused
             .extend(withheld.into_iter().map(|(other, it)| (other, it.lines)));

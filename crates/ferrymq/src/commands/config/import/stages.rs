@@ -29,8 +29,6 @@ pub(super) fn atomic_stages(
             let Some(action) = statement.action() else {
                 continue;
             };
-            by_stage.note_action(&action);
-            by_command.note_action(&action);
             let key = action.key();
             drop(state.apply(action));
             if is_safe && let Err(exposed) = by_command.check(state.queue_manager(), key.as_slice())

@@ -1,0 +1,212 @@
+//! Finds the commands that a running script must leave out after a failure. All others still run, because they may complete earlier ones,
+//! such as the `DEFINE SUB` after a `DELETE SUB` (ADR 31).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ferrymq_objects::{DefinitionKey, ObjectClass, Queue, QueueManager};
+use ferrymq_types::{ChannelName, ReasonCode, mqrccf};
+
+use crate::interim_access::new_destinations;
+use crate::restrictions::object_stays;
+use crate::script_guard::not_run;
+use crate::{Answer, InterimAccess, Rehearsal, Restrictions, Statement, parse};
+
+/// The failed commands of a script, and the commands that depend on them, by position.
+#[derive(Debug)]
+pub struct ScriptFailures {
+    restrictions: Restrictions,
+    stopped: BTreeSet<ChannelName>,
+    /// With the removals that are withheld after a failed deletion.
+    failed: BTreeSet<usize>,
+    /// The commands that restrict access, and have failed or are going to.
+    missed: BTreeSet<usize>,
+    withheld: BTreeMap<usize, Answer>,
+    needs_update: bool,
+}
+
+impl ScriptFailures {
+    /// `stopped` has the channels that were stopped before the script began.
+    #[must_use]
+    pub fn new(restrictions: Restrictions, stopped: BTreeSet<ChannelName>) -> Self {
+        Self {
+            restrictions,
+            stopped,
+            failed: BTreeSet::new(),
+            missed: BTreeSet::new(),
+            withheld: BTreeMap::new(),
+            needs_update: false,
+        }
+    }
+
+    /// Takes a command that has failed on `objects`. Returns whether a restriction is missing without it.
+    pub fn note(&mut self, objects: &QueueManager, position: usize, reason: ReasonCode) -> bool {
+        let command = self.restrictions.commands().get(position);
+        let Some(command) = command.filter(|_| !self.withheld.contains_key(&position)) else {
+            return false;
+        };
+        let is_missed = self.restrictions.is_missed(objects, command, reason);
+        let statement = parse(command).ok();
+        // It also sets the attributes that it does not name.
+        let replaces_channel = matches!(&statement, Some(Statement::Define { kind, replace: true, .. }) if kind.is_channel());
+        self.needs_update |= (is_missed || replaces_channel) && self.missed.insert(position);
+        let deletion = statement.filter(|it| matches!(it, Statement::Delete { .. }));
+        if self.failed.insert(position)
+            && let Some(object) = deletion.and_then(|it| it.action()?.key())
+            && object_stays(reason)
+        {
+            let removals = self.restrictions.withheld(command, reason);
+            self.failed.extend(removals.keys());
+            self.withheld.extend(removals);
+            self.foresee_redefinitions(objects, position, &object);
+            // An earlier update has assumed that the object goes.
+            self.needs_update |= !self.missed.is_empty();
+        }
+        is_missed
+    }
+
+    /// A grant may come between a failed deletion and the `DEFINE` that it blocks, so that failure must be known early.
+    fn foresee_redefinitions(
+        &mut self,
+        objects: &QueueManager,
+        deletion: usize,
+        object: &DefinitionKey,
+    ) {
+        let (script, mut state) = (&self.restrictions, Rehearsal::of(objects));
+        for (position, action) in script.actions() {
+            if *position > deletion
+                && action.key().as_ref() == Some(object)
+                && let Err(error) = state.apply(action.clone())
+                && let Some(command) = script.commands().get(*position)
+                && script.is_missed(state.queue_manager(), command, error.reason())
+            {
+                self.missed.insert(*position);
+            }
+        }
+    }
+
+    /// The answers to give in place of running commands. They are complete after [`Self::update`].
+    #[must_use]
+    pub const fn withheld(&self) -> &BTreeMap<usize, Answer> {
+        &self.withheld
+    }
+
+    /// Withholds the commands from `next` on that would leave access which neither existed before the script, nor would with its restrictions.
+    ///
+    /// After a missed restriction, this rehearses the whole script several times.
+    pub fn update(&mut self, next: usize) {
+        if !std::mem::take(&mut self.needs_update) {
+            return;
+        }
+        let commands = self.restrictions.commands().iter().enumerate();
+        let mut script = BTreeMap::from_iter(
+            commands.filter_map(|(position, it)| Some((position, parse(it).ok()?))),
+        );
+        let mut intended = self.restrictions.before().clone();
+        for (position, action) in self.restrictions.actions() {
+            if self.missed.contains(position) {
+                intended.force(action.clone());
+            } else if !self.failed.contains(position) {
+                drop(intended.apply(action.clone()));
+            }
+        }
+        // A withheld command may also have been a restriction.
+        loop {
+            script.retain(|it, _| !(self.failed.contains(it) || self.withheld.contains_key(it)));
+            let mut found = self
+                .unsafe_commands(&script, intended.queue_manager())
+                .split_off(&next);
+            found.extend(premature_deletions(&script, &found).split_off(&next));
+            if found.is_empty() {
+                return;
+            }
+            for (position, cause) in found {
+                let text = format!(
+                    "Not run, because a command that controls access has failed. With this one, {cause}. Correct that failure, and run this command again."
+                );
+                self.withheld
+                    .insert(position, not_run(text, mqrccf::COMMAND_FAILED));
+            }
+        }
+    }
+
+    /// Rehearses `script`, and returns the commands that make its last state unsafe, with the causes.
+    fn unsafe_commands(
+        &self,
+        script: &BTreeMap<usize, Statement>,
+        intended: &QueueManager,
+    ) -> BTreeMap<usize, String> {
+        let (before, mut state) = (
+            self.restrictions.before().queue_manager(),
+            self.restrictions.before().clone(),
+        );
+        let (mut access, mut routes) = (InterimAccess::new(before, intended), Vec::new());
+        for (position, statement) in script {
+            let (previous, action) = (state.clone(), statement.action());
+            let changed = action.and_then(|it| it.key().filter(|_| state.apply(it).is_ok()));
+            if let Statement::MoveQueue { from, to, .. } = statement {
+                access.note_move(from.clone(), to.clone());
+            }
+            access.follow(*position, state.queue_manager(), changed.as_slice());
+            let targets = changed.iter().flat_map(|it| {
+                new_destinations(previous.queue_manager(), state.queue_manager(), it)
+            });
+            routes.extend(targets.map(|it| (*position, it)));
+        }
+        let last = state.queue_manager();
+        let mut found = BTreeMap::from_iter(access.exposures());
+        // These authorities were meant for an alias.
+        for (name, queue) in last.queues.iter() {
+            if matches!(intended.queues.get(name), Some(Queue::Alias(_)))
+                && !matches!(queue, Queue::Alias(_))
+            {
+                found.extend(access.new_readers(name));
+            }
+        }
+        for (position, target) in routes {
+            if intended.queues.contains_key(&target) && !last.queues.contains_key(&target) {
+                found.insert(
+                    position,
+                    format!("messages go to {target}, which is not defined"),
+                );
+            }
+        }
+        for (position, statement) in script {
+            if let Statement::StartChannel { name, .. } = statement
+                && self.stopped.contains(name)
+                && access.is_unrestricted(last, name)
+            {
+                found.insert(
+                    *position,
+                    format!("channel {name} runs before access is restricted"),
+                );
+            }
+        }
+        found
+    }
+}
+
+/// The deletions of objects whose successor, or a route to it, may be among the `withheld` commands.
+///
+/// A channel counts only if it has the same name, because deleting another revokes access.
+fn premature_deletions(
+    script: &BTreeMap<usize, Statement>,
+    withheld: &BTreeMap<usize, String>,
+) -> BTreeMap<usize, String> {
+    let group = |statement: &Statement| match statement.action()?.key()? {
+        DefinitionKey::Object(ObjectClass::Channel, name) => Some(Some(name)),
+        DefinitionKey::Object(..) | DefinitionKey::QueueManager => Some(None),
+        DefinitionKey::ChannelRules(_) | DefinitionKey::Authorities(_) => None,
+    };
+    let groups = BTreeSet::from_iter(withheld.keys().filter_map(|it| group(script.get(it)?)));
+    let deletions = script.iter().filter(|(_, it)| {
+        matches!(it, Statement::Delete { .. }) && group(it).is_some_and(|it| groups.contains(&it))
+    });
+    deletions
+        .map(|(position, _)| {
+            (
+                *position,
+                "an object is deleted before its successor exists".to_owned(),
+            )
+        })
+        .collect()
+}

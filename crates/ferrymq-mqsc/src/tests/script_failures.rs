@@ -1,0 +1,187 @@
+//! What a script leaves out after a failure that no rehearsal has foreseen.
+
+use ferrymq_types::ReasonCode;
+use proptest::prelude::Rng as _;
+use proptest::test_runner::{RngAlgorithm, TestRng};
+
+use super::interim_access::{BASE, COMMANDS, reachable, run};
+use crate::{Rehearsal, Restrictions, ScriptFailures, parse};
+
+/// Runs a script as one plan in which the commands with `!` fail. Returns the result and the withheld positions. Channel `A` is stopped.
+fn outcome(before: &Rehearsal, script: &[&str]) -> (Rehearsal, Vec<usize>) {
+    let commands = Vec::from_iter(script.iter().map(|it| {
+        it.trim_start_matches(['!', '-'])
+            .replace('#', "OBJTYPE(QUEUE) PRINCIPAL('eve')")
+    }));
+    let objects = before.queue_manager();
+    let mut failures = ScriptFailures::new(
+        Restrictions::new(objects, &commands),
+        ["A".parse().unwrap()].into(),
+    );
+    let (failing, others): (Vec<_>, Vec<_>) =
+        (0..script.len()).partition(|it| script[*it].starts_with('!'));
+    for position in failing {
+        failures.note(objects, position, ReasonCode::OBJECT_IN_USE);
+    }
+    failures.update(0);
+    let (mut after, withheld) = (
+        before.clone(),
+        Vec::from_iter(failures.withheld().keys().copied()),
+    );
+    for position in others.into_iter().filter(|it| !withheld.contains(it)) {
+        if let Some(action) = parse(&commands[position]).unwrap().action() {
+            drop(after.apply(action));
+        }
+    }
+    (after, withheld)
+}
+
+#[test]
+fn whichever_commands_fail_the_others_give_only_the_access_from_before_or_after() {
+    let (all, mut base) = (Vec::from_iter(COMMANDS.lines()), Rehearsal::new());
+    run(&mut base, BASE);
+    let mut random = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
+    let mut prevented = 0;
+    for _ in 0..150 {
+        let [earlier, script] = [6, 6].map(|count| {
+            Vec::from_iter((0..count).map(|_| all[random.next_u32() as usize % all.len()]))
+        });
+        let mut before = base.clone();
+        run(&mut before, &earlier.join(";"));
+        let (mut intended, mut unguarded, mut marked) =
+            (before.clone(), before.clone(), Vec::new());
+        for command in script {
+            let is_valid = !run(&mut intended, command).is_empty();
+            if is_valid
+                && !command.starts_with("DELETE CHANNEL")
+                && random.next_u32().is_multiple_of(3)
+            {
+                marked.push(format!("!{command}"));
+            } else {
+                run(&mut unguarded, command);
+                marked.push(command.to_owned());
+            }
+        }
+        marked.push("ALTER QLOCAL(PAY.EU) GET(ENABLED)".to_owned());
+        let (after, withheld) =
+            outcome(&before, &Vec::from_iter(marked.iter().map(String::as_str)));
+        let meant = &reachable(before.queue_manager()) | &reachable(intended.queue_manager());
+        assert!(
+            reachable(after.queue_manager()).is_subset(&meant) && !withheld.contains(&6),
+            "{earlier:?}\n{marked:?} {withheld:?}"
+        );
+        prevented += usize::from(!reachable(unguarded.queue_manager()).is_subset(&meant));
+    }
+    assert!(prevented > 2, "{prevented}");
+}
+
+/// Each case has the earlier commands, and a script in which `!` fails and `-` is withheld.
+fn check(cases: &[(&str, &str)]) {
+    let mut base = Rehearsal::new();
+    run(&mut base, BASE);
+    for (earlier, script) in cases {
+        let (mut before, script) = (base.clone(), Vec::from_iter(script.split(';')));
+        assert_eq!(
+            run(&mut before, earlier).len(),
+            earlier.split(';').count(),
+            "{earlier}"
+        );
+        let expected = Vec::from_iter((0..script.len()).filter(|it| script[*it].starts_with('-')));
+        assert_eq!(
+            outcome(&before, &script).1,
+            expected,
+            "{earlier}\n{script:?}"
+        );
+    }
+}
+
+#[test]
+fn regression_only_commands_that_depend_on_a_failed_restriction_are_withheld() {
+    let open = "SET AUTHREC PROFILE('**') # AUTHADD(GET);DEFINE SUB(S) TOPICSTR('s') DEST(PAY.EU)";
+    check(&[
+        (
+            open,
+            "!DELETE QLOCAL(PAY.EU);DEFINE QALIAS(PAY.EU) TARGET(NEW);SET AUTHREC PROFILE(PAY.EU) # AUTHADD(PUT)",
+        ),
+        (
+            open,
+            "-ALTER CHANNEL(A) CHLTYPE(SVRCONN) MCAUSER('many');!DEFINE CHANNEL(A) CHLTYPE(SVRCONN) REPLACE",
+        ),
+        (
+            open,
+            "DELETE SUB(S);!DELETE QLOCAL(PAY.EU);-SET AUTHREC PROFILE(PAY.EU) # AUTHADD(GET,BROWSE);DEFINE QALIAS(PAY.EU) TARGET(NEW);\
+             SET AUTHREC PROFILE(IN) # AUTHADD(PUT);DEFINE SUB(S) TOPICSTR('s') DEST(PAY.EU);START CHANNEL(A)",
+        ),
+        (
+            open,
+            "!MOVE QLOCAL(PAY.EU) TOQLOCAL(NEW);!DELETE QLOCAL(PAY.EU);DEFINE QALIAS(PAY.EU) TARGQ(NEW);SET AUTHREC PROFILE(PAY.EU) # AUTHADD(BROWSE)",
+        ),
+        (
+            open,
+            "!SET AUTHREC PROFILE(NEW) # AUTHADD(NONE);-DEFINE QLOCAL(NEW);-DELETE SUB(S);-DEFINE SUB(T) TOPICSTR('s') DEST(NEW);DELETE CHANNEL(A)",
+        ),
+        (
+            open,
+            "!SET AUTHREC PROFILE(PAY.EU) # AUTHADD(NONE);-MOVE QLOCAL('pay-slips') TOQLOCAL(PAY.EU);DEFINE QLOCAL(NEW);-START CHANNEL(A)",
+        ),
+        (
+            open,
+            "!DELETE CHANNEL(A);DEFINE CHANNEL(A) CHLTYPE(SVRCONN) SSLPEER('CN=a');-SET AUTHREC PROFILE(IN) # AUTHADD(PUT);\
+             SET AUTHREC PROFILE(PAY.EU) # AUTHADD(NONE);-START CHANNEL(A)",
+        ),
+        (
+            open,
+            "-DELETE CHANNEL(A);-DEFINE CHANNEL(A) CHLTYPE(SVRCONN) MCAUSER('many');!SET CHLAUTH(A) TYPE(BLOCKUSER) USERLIST('eve')",
+        ),
+    ]);
+}
+
+#[test]
+fn regression_an_undeleted_channel_keeps_only_the_records_that_may_close_it() {
+    let rule = |partner| format!("SET CHLAUTH(A) TYPE(SSLPEERMAP) SSLPEER('CN={partner}')");
+    let (a, b, all) = (rule("a"), rule("b"), rule("*"));
+    let backstop = "SET CHLAUTH(*) TYPE(ADDRESSMAP) ADDRESS('*')";
+    let users = "SET CHLAUTH(A) TYPE(BLOCKUSER) USERLIST('eve')";
+    let (block, admit, remove) = ("USERSRC(NOACCESS)", "MCAUSER('shop')", "ACTION(REMOVE)");
+    let clear = "SET CHLAUTH(A) TYPE(SSLPEERMAP) ACTION(REMOVEALL)";
+    for (earlier, script) in [
+        (
+            format!("{backstop} {block};{a} {admit};{b} {admit}"),
+            format!("{a} {remove};-{backstop} {remove}"),
+        ),
+        (
+            format!("{all} {block};{a} {admit}"),
+            format!("-{all} {remove};{a} {remove};-{clear}"),
+        ),
+        (
+            format!("{backstop} {block};{all} {admit};{a} MCAUSER('few')"),
+            format!("-{a} {remove}"),
+        ),
+        (
+            format!("{backstop} {block};{all} {admit};{a} {block}"),
+            format!("{a} {remove};{all} {remove}"),
+        ),
+        (
+            format!("{a} MCAUSER('few');{users}"),
+            format!("-{a} {remove};-{users} {remove}"),
+        ),
+        (format!("{a} {admit}"), format!("{clear};{a} {block}")),
+    ] {
+        check(&[(&earlier, &format!("!DELETE CHANNEL(A);{script}"))]);
+    }
+}
+
+#[test]
+fn an_undeleted_topic_keeps_the_record_that_closes_it() {
+    let record = |profile| format!("AUTHREC PROFILE('{profile}') OBJTYPE(TOPIC) GROUP('g')");
+    let (all, own) = (record("**"), record("T"));
+    let earlier =
+        format!("DEFINE TOPIC(T) TOPICSTR('t');SET {all} AUTHADD(SUB);SET {own} AUTHADD(NONE)");
+    check(&[
+        (&earlier, &format!("!DELETE TOPIC(T);-DELETE {own}")),
+        (
+            &earlier,
+            &format!("!DELETE TOPIC(T);DELETE {own};DELETE {all}"),
+        ),
+    ]);
+}
