@@ -157,7 +157,7 @@ fn regression_an_import_leaves_no_access_after_a_failed_move_in_any_order() {
             "{script:?}"
         );
         script.push(format!("SET {} AUTHADD(NONE)", record("PAY", "h")));
-        for grant in (0..=last_alone).filter(|_| profile == "OLD") {
+        for grant in 0..=last_alone {
             let mut script = script.clone();
             script.insert(grant, format!("SET {} AUTHADD(GET)", record("**", "h")));
             assert_has(&import(&script), "nothing is imported");
@@ -205,7 +205,7 @@ fn regression_an_import_applies_a_grant_with_its_restriction_or_not_at_all() {
     let export = || dev.check(&["config", "export"], 0).0;
     let report = import(script);
     assert_has(&report, "9 accepted");
-    assert_has(&report, "With this one, GROUP(g) has GET on QUEUE(OLD)");
+    assert_has(&report, "unsafe state: GROUP(g) has GET on QUEUE(OLD)");
     assert!(!export().contains("GROUP('g')"));
     let (status, _) = dev.check(
         &["mqsc", "-e", "DISPLAY CHSTATUS(*) WHERE(STATUS EQ STOPPED)"],

@@ -16,6 +16,8 @@ pub struct PlanReport {
     pub remarks: Vec<String>,
     /// From a check: the upgrade is not confirmed, so the caller would have to run the commands one by one.
     pub is_stepwise: bool,
+    /// From a check: the indexes of the commands that authority records do not allow the caller.
+    pub unauthorized: Vec<usize>,
 }
 
 impl Admin<'_> {
@@ -80,6 +82,11 @@ fn report(total: u64, answer: PlanResponse) -> Result<Option<PlanReport>, Client
         refusals: refusals.ok_or(ClientError::UnexpectedAnswer)?,
         remarks: answer.remarks,
         is_stepwise: answer.is_stepwise,
+        unauthorized: answer
+            .unauthorized
+            .into_iter()
+            .flat_map(usize::try_from)
+            .collect(),
     };
     Ok((answer.checked == total).then_some(report))
 }

@@ -35,6 +35,8 @@ pub struct InterimAccess<'a> {
     generic: BTreeSet<AuthorityProfile>,
     /// Whether authority records decided in the previous state. The first record can change that for all objects.
     records_decided: Option<bool>,
+    /// See [`Self::after_failure`].
+    is_after_failure: bool,
 }
 
 /// What the current state opens more widely than the first or the last, by the descriptions of objects.
@@ -94,6 +96,16 @@ impl<'a> InterimAccess<'a> {
             unchecked: Vec::new(),
             generic: BTreeSet::new(),
             records_decided: None,
+            is_after_failure: false,
+        }
+    }
+
+    /// For a script that has begun, where each refused command has a cost. An authority that is new and not intended is still unsafe.
+    /// The other rules only ask who can connect and read.
+    pub(crate) fn after_failure(before: &'a QueueManager, intended: &'a QueueManager) -> Self {
+        Self {
+            is_after_failure: true,
+            ..Self::new(before, intended)
         }
     }
 
@@ -190,7 +202,7 @@ impl<'a> InterimAccess<'a> {
             .chain(combined.flatten())
     }
 
-    /// The new authorities to read a queue in the current state, each with the step that has given it.
+    /// After a failure, the new authorities to read a queue, each with the step that has given it.
     pub(crate) fn new_readers(&self, queue: &QueueName) -> Vec<(usize, String)> {
         let subject = describe(&(AuthorityObject::Queue, queue.to_string()));
         let gains = self
@@ -201,7 +213,6 @@ impl<'a> InterimAccess<'a> {
             .into_iter()
             .flatten();
         gains
-            .filter(|(gain, _)| gain.as_ref().is_some_and(|(_, it)| reads(*it)))
             .map(|(gain, step)| (*step, describe_gain(&subject, gain)))
             .collect()
     }
@@ -321,7 +332,16 @@ impl<'a> InterimAccess<'a> {
     fn compare_rights(&mut self, step: usize, state: &QueueManager, object: &ObjectName) {
         let states = [self.before, state, self.after];
         let [existed, exists, remains] = states.map(|it| queue(it, object).is_some());
-        let is_absent = !exists && (existed || remains);
+        // After a failure, an early grant is the cause of the access, not the later DEFINE.
+        let is_absent = !exists
+            && if self.is_after_failure {
+                existed && !remains
+            } else {
+                existed || remains
+            };
+        let counts = |right: &Authority| {
+            !self.is_after_failure || reads(*right) || *right == Authority::Connect
+        };
         let trimmed = states.map(|it| self.with_records_of(it, object));
         let sources = queue(state, object).and_then(|it| self.filled.get(&it.base().name));
         let exact = AuthorityProfile::new(object.0, &object.1);
@@ -353,14 +373,28 @@ impl<'a> InterimAccess<'a> {
                 after.clone_from(&now);
             }
             let gain = |right: &Authority| Some((entity.clone(), *right));
-            than_before.extend(now.difference(&before).map(gain));
-            for source in sources.into_iter().flatten() {
-                let on_source = allowed(self.before, entity, &(object.0, source.to_string()));
-                than_before.extend(now.difference(&on_source).map(gain));
-            }
-            than_after |= !now.is_subset(&after);
-            // A record that closes a queue is needed until that is deleted.
             let [earlier, ..] = &trimmed;
+            let on =
+                |queue: &QueueName| allowed(self.before, entity, &(object.0, queue.to_string()));
+            let on_sources = sources.into_iter().flatten().map(on);
+            if self.is_after_failure {
+                let on_target = new_target(self.before, state, object).map(|it| on(&it));
+                let mut old = on_sources
+                    .chain(on_target)
+                    .chain([allowed(earlier, entity, object)]);
+                if old.any(|it| !it.iter().any(counts)) {
+                    than_before.extend(now.iter().filter(|it| counts(it)).map(gain));
+                }
+                than_after |= (exists || object.0 != AuthorityObject::Queue)
+                    && now.iter().any(counts)
+                    && !after.iter().any(counts);
+            } else {
+                for old in on_sources.chain([before.clone()]) {
+                    than_before.extend(now.difference(&old).map(gain));
+                }
+                than_after |= !now.is_subset(&after);
+            }
+            // A record that closes a queue is needed until that is deleted.
             if awaits_deletion
                 && earlier
                     .authorities
@@ -370,7 +404,7 @@ impl<'a> InterimAccess<'a> {
                 after.clear();
             }
             if (exists && !existed) || sources.is_some() {
-                before.clear();
+                before.retain(|it| !counts(it));
             }
             than_both.extend(
                 now.difference(&after)
@@ -454,18 +488,23 @@ pub(crate) fn new_destinations(
             | DefinitionKey::ChannelRules(_)
             | DefinitionKey::Authorities(_) => return None,
         };
-        // The same name on another queue manager is another queue.
-        let manager = settings.get("RQMNAME").or_else(|| settings.get("DESTQMGR"));
+        let text =
+            |keyword| Some(settings.get(keyword)?.as_str()?.trim()).filter(|it| !it.is_empty());
+        // Without a transmission queue, the other queue manager may be a member with the same definitions.
+        let may_be_member =
+            objects.attributes.uniform_cluster().is_some() && text("XMITQ").is_none();
+        let manager = text("RQMNAME").or_else(|| text("DESTQMGR"));
+        let is_local =
+            may_be_member || manager.is_none_or(|it| it == objects.attributes.name.as_str());
         Some(DESTINATIONS.map(|it| {
-            Some((
-                QueueName::new(settings.get(it)?.as_str()?).ok()?,
-                manager.cloned(),
-            ))
+            QueueName::new(text(it)?)
+                .ok()
+                .filter(|_| is_local || !matches!(it, "DEST" | "RNAME"))
         }))
     };
     let [old, new] = [before, state].map(|it| destinations(it).unwrap_or_default());
     let changed = new.into_iter().zip(old).filter(|(new, old)| new != old);
-    changed.filter_map(|(new, _)| Some(new?.0)).collect()
+    changed.filter_map(|(new, _)| new).collect()
 }
 
 /// A name that a profile covers. It stands for dynamic queues and for objects of other queue managers.
@@ -492,6 +531,18 @@ fn is_retargeted(other: &QueueManager, state: &QueueManager, object: &ObjectName
         return false;
     };
     !matches!(other, Queue::Alias(other) if other.target == alias.target)
+}
+
+/// The queue of `before` to which an alias of `before` has been turned.
+fn new_target(
+    before: &QueueManager,
+    state: &QueueManager,
+    object: &ObjectName,
+) -> Option<QueueName> {
+    let target =
+        |objects| QueueName::new(queue(objects, object)?.setting("TARGET")?.as_str()?).ok();
+    let old = target(before)?;
+    target(state).filter(|it| *it != old && before.queues.contains_key(it))
 }
 
 fn allowed(

@@ -178,7 +178,8 @@ impl Rehearsal {
     }
 
     /// A copy of a queue manager, without the other members of its uniform cluster.
-    pub(crate) fn of(objects: &QueueManager) -> Self {
+    #[must_use]
+    pub fn of(objects: &QueueManager) -> Self {
         let (name, mut definitions) = (objects.attributes.name.clone(), Definitions::new());
         definitions.command_version = Command::VERSION;
         definitions
@@ -195,6 +196,7 @@ impl Rehearsal {
 
     /// Applies a command as if no other definition were in its way.
     pub(crate) fn force(&mut self, mut action: Action) {
+        let unchanged = self.clone();
         if let Action::SetChannelRule {
             rule_type,
             change: change @ RuleChange::Add,
@@ -219,7 +221,9 @@ impl Rehearsal {
                 self.change(|it| drop(it.channels.remove(&name)));
             }
         }
-        drop(self.apply(action));
+        if self.apply(action).is_err() {
+            *self = unchanged;
+        }
     }
 
     /// Applies a command of an export. What is there may be older than a rule that refuses it now.

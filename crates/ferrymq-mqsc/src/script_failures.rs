@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_objects::{DefinitionKey, ObjectClass, Queue, QueueManager};
+use ferrymq_objects::{Action, AuthorityChange, DefinitionKey, ObjectClass, Queue, QueueManager};
 use ferrymq_types::{ChannelName, ReasonCode, mqrccf};
 
 use crate::interim_access::new_destinations;
@@ -16,7 +16,7 @@ use crate::{Answer, InterimAccess, Rehearsal, Restrictions, Statement, parse};
 pub struct ScriptFailures {
     restrictions: Restrictions,
     stopped: BTreeSet<ChannelName>,
-    /// With the removals that are withheld after a failed deletion.
+    /// The failed commands, and the removals of records that are withheld after a failed deletion.
     failed: BTreeSet<usize>,
     /// The commands that restrict access, and have failed or are going to.
     missed: BTreeSet<usize>,
@@ -45,13 +45,16 @@ impl ScriptFailures {
             return false;
         };
         let is_missed = self.restrictions.is_missed(objects, command, reason);
-        let statement = parse(command).ok();
-        // It also sets the attributes that it does not name.
-        let replaces_channel = matches!(&statement, Some(Statement::Define { kind, replace: true, .. }) if kind.is_channel());
+        let action = parse(command).ok().and_then(|it| it.action());
+        // A valid REPLACE may restrict a channel through the attributes that it does not name.
+        let replaces_channel = action.clone().is_some_and(|it| {
+            matches!(it, Action::Define { kind, replace: true, .. } if kind.is_channel())
+                && Rehearsal::of(objects).apply(it).is_ok()
+        });
         self.needs_update |= (is_missed || replaces_channel) && self.missed.insert(position);
-        let deletion = statement.filter(|it| matches!(it, Statement::Delete { .. }));
         if self.failed.insert(position)
-            && let Some(object) = deletion.and_then(|it| it.action()?.key())
+            && let Some(deletion @ (Action::Delete { .. } | Action::DeleteAlone { .. })) = action
+            && let Some(object) = deletion.key()
             && object_stays(reason)
         {
             let removals = self.restrictions.withheld(command, reason);
@@ -116,12 +119,13 @@ impl ScriptFailures {
                 .unsafe_commands(&script, intended.queue_manager())
                 .split_off(&next);
             found.extend(premature_deletions(&script, &found).split_off(&next));
+            found.extend(resets(&script, &found).split_off(&next));
             if found.is_empty() {
                 return;
             }
             for (position, cause) in found {
                 let text = format!(
-                    "Not run, because a command that controls access has failed. With this one, {cause}. Correct that failure, and run this command again."
+                    "Not run, because a command that controls access has failed. This one would lead to an unsafe state: {cause}. Correct that failure, and run this command again."
                 );
                 self.withheld
                     .insert(position, not_run(text, mqrccf::COMMAND_FAILED));
@@ -139,7 +143,7 @@ impl ScriptFailures {
             self.restrictions.before().queue_manager(),
             self.restrictions.before().clone(),
         );
-        let (mut access, mut routes) = (InterimAccess::new(before, intended), Vec::new());
+        let (mut access, mut routes) = (InterimAccess::after_failure(before, intended), Vec::new());
         for (position, statement) in script {
             let (previous, action) = (state.clone(), statement.action());
             let changed = action.and_then(|it| it.key().filter(|_| state.apply(it).is_ok()));
@@ -154,10 +158,16 @@ impl ScriptFailures {
         }
         let last = state.queue_manager();
         let mut found = BTreeMap::from_iter(access.exposures());
-        // These authorities were meant for an alias.
+        // The authorities on these names were meant for an alias, or for a new queue.
         for (name, queue) in last.queues.iter() {
-            if matches!(intended.queues.get(name), Some(Queue::Alias(_)))
-                && !matches!(queue, Queue::Alias(_))
+            let is_same = |all: &QueueManager| {
+                all.queues
+                    .get(name)
+                    .is_some_and(|it| it.base().id == queue.base().id)
+            };
+            let is_to_be_alias = matches!(intended.queues.get(name), Some(Queue::Alias(_)));
+            if !matches!(queue, Queue::Alias(_))
+                && (is_to_be_alias || (is_same(before) && !is_same(intended)))
             {
                 found.extend(access.new_readers(name));
             }
@@ -185,28 +195,78 @@ impl ScriptFailures {
     }
 }
 
-/// The deletions of objects whose successor, or a route to it, may be among the `withheld` commands.
+/// The deletions of objects that a `withheld` definition may replace.
 ///
-/// A channel counts only if it has the same name, because deleting another revokes access.
+/// A channel is replaced only by one of its name, a subscription by any other, and a queue by any new route.
 fn premature_deletions(
     script: &BTreeMap<usize, Statement>,
     withheld: &BTreeMap<usize, String>,
 ) -> BTreeMap<usize, String> {
-    let group = |statement: &Statement| match statement.action()?.key()? {
-        DefinitionKey::Object(ObjectClass::Channel, name) => Some(Some(name)),
-        DefinitionKey::Object(..) | DefinitionKey::QueueManager => Some(None),
-        DefinitionKey::ChannelRules(_) | DefinitionKey::Authorities(_) => None,
-    };
-    let groups = BTreeSet::from_iter(withheld.keys().filter_map(|it| group(script.get(it)?)));
-    let deletions = script.iter().filter(|(_, it)| {
-        matches!(it, Statement::Delete { .. }) && group(it).is_some_and(|it| groups.contains(&it))
-    });
-    deletions
-        .map(|(position, _)| {
-            (
+    let (mut missing, mut deleted) = (BTreeSet::new(), BTreeMap::<_, Vec<_>>::new());
+    for (position, statement) in script {
+        let Some(DefinitionKey::Object(class, name)) = statement.action().and_then(|it| it.key())
+        else {
+            continue;
+        };
+        if withheld.contains_key(position) {
+            missing.insert((class, name));
+        } else if matches!(statement, Statement::Delete { .. }) {
+            deleted.entry((class, name)).or_default().push(*position);
+        } else if matches!(statement, Statement::Define { .. }) {
+            deleted.remove(&(class, name));
+        }
+    }
+    let mut found = BTreeMap::new();
+    for ((class, name), positions) in deleted {
+        let successor = missing.iter().find(|(other, other_name)| {
+            if *other == ObjectClass::Channel {
+                class == *other && name == *other_name
+            } else {
+                [*other, ObjectClass::Queue].contains(&class)
+            }
+        });
+        if let Some((_, successor)) = successor {
+            let cause =
+                format!("{name} is deleted, but the new definition of {successor} is missing");
+            found.extend(positions.into_iter().map(|it| (it, cause.clone())));
+        }
+    }
+    found
+}
+
+/// The commands that revoke authorities which a later `withheld` command was to grant again.
+fn resets(
+    script: &BTreeMap<usize, Statement>,
+    withheld: &BTreeMap<usize, String>,
+) -> BTreeMap<usize, String> {
+    let (mut granted, mut found) = (BTreeMap::<_, BTreeSet<_>>::new(), BTreeMap::new());
+    for (position, statement) in script.iter().rev() {
+        let Statement::ChangeAuthorities {
+            profile,
+            entities,
+            change,
+        } = statement
+        else {
+            continue;
+        };
+        let later = granted.entry((profile, entities)).or_default();
+        let is_reset = match change {
+            AuthorityChange::Set { add, .. } if withheld.contains_key(position) => {
+                later.extend(add.iter().copied());
+                false
+            }
+            AuthorityChange::Set { remove, .. } => !later.is_disjoint(remove),
+            AuthorityChange::Delete => !later.is_empty(),
+        };
+        if is_reset {
+            found.insert(
                 *position,
-                "an object is deleted before its successor exists".to_owned(),
-            )
-        })
-        .collect()
+                format!(
+                    "authorities on {} are revoked, and not granted again",
+                    profile.as_str()
+                ),
+            );
+        }
+    }
+    found
 }

@@ -1,6 +1,7 @@
 //! `config import` on a cluster without plans, and beside other programs.
 
-use ferrymq_tests::command_line::{Dev, Home, assert_has, json};
+use ferrymq_tests::cluster::Nodes;
+use ferrymq_tests::command_line::{Dev, Home, assert_has, check, json};
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
@@ -92,7 +93,7 @@ const AFTER_A_FAILED_MOVE: [&str; 10] = [
     "DEFINE QALIAS(OLD#) TARGET(NEW#) REPLACE",
     "DEFINE QLOCAL(NEW#)",
     "DEFINE QLOCAL(OLD#)",
-    "SET @ AUTHADD(GET)",
+    "SET AUTHREC PROFILE(OLD#) OBJTYPE(QUEUE) GROUP('new') AUTHADD(GET)",
     // These two make their stage a plan.
     "DEFINE CHANNEL(C#) CHLTYPE(SVRCONN);SET CHLAUTH(C#) TYPE(BLOCKUSER) USERLIST('eve')",
 ];
@@ -109,7 +110,7 @@ fn regression_an_import_has_the_result_of_the_commands_that_it_reports_as_accept
     });
     let known = [
         "DELETE @;SET @ AUTHADD(NONE);DELETE @",
-        "SET @ AUTHADD(GET);DEFINE QALIAS(OLD#) TARGET(NEW#)",
+        "SET AUTHREC PROFILE(OLD#) OBJTYPE(QUEUE) GROUP('new') AUTHADD(GET);DEFINE QALIAS(OLD#) TARGET(NEW#)",
     ];
     let (mut runs, mut withheld) = (0, Vec::new());
     for (round, middle) in known
@@ -168,5 +169,62 @@ fn regression_an_import_has_the_result_of_the_commands_that_it_reports_as_accept
     assert!(
         runs >= 10 && withheld.starts_with(&[1, 1]),
         "{runs} {withheld:?}"
+    );
+}
+
+#[test]
+fn regression_nothing_is_imported_if_the_caller_may_not_set_a_restriction() {
+    let script = r#"
+        ferrymq init c --nodes 1 --port $port >/dev/null
+        sed -i 's/^\[auth\]/&\nrole_peers = { read-only = ["OU=Applications,O=FerryMQ"] }/' c/node1/ferrymq.toml
+        record() { echo "SET AUTHREC PROFILE('$1') OBJTYPE($2) GROUP('Applications') AUTHADD($3)"; }
+        { record self QMGR DSP; record @class QUEUE CRT; record '**' QUEUE CRT; record SYSTEM.ADMIN.COMMAND.QUEUE QUEUE PUT; } >>c/node1/objects.mqsc
+        ferrymq serve --config c/node1/ferrymq.toml >log 2>&1 &
+        eventually 'grep FMQ9043I log'
+        . c/app.env
+        echo 'DEFINE QLOCAL(FIRST)' >allowed
+        record ORDERS QUEUE NONE | cat allowed - >script
+        ferrymq config import --from ibm script 2>&1 && exit 1
+        ferrymq config import --from ibm allowed
+    "#;
+    let out = shell::run(&Home::new(), script);
+    assert_has(&out, "You lack the authority for this command");
+    assert_has(&out, "nothing is imported");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn regression_an_import_tries_to_replace_a_channel_that_is_running_at_its_start() {
+    let nodes = Nodes::started(2, false).await;
+    nodes.link(1, 2).await;
+    nodes.define(1, "START CHANNEL(QM1.TO.QM2)").await;
+    nodes
+        .wait_for(1, "DISPLAY CHSTATUS(QM1.TO.QM2)", "STATUS", "RUNNING")
+        .await;
+    let replace = "DELETE CHANNEL(QM1.TO.QM2)\nDEFINE CHANNEL(QM1.TO.QM2) CHLTYPE(RCVR) SSLCIPH(ANY) MCAUSER('few')";
+    let file = nodes.path("a.mqsc");
+    std::fs::write(&file, format!("{replace}\nDEFINE QLOCAL(LATER)")).unwrap();
+    let (report, _) = check(
+        &nodes.run_line(2, &format!("config import --from ibm {}", file.display())),
+        10,
+    );
+    assert_has(&report, "AMQ9514E");
+    nodes.define(2, "DISPLAY QLOCAL(LATER)").await;
+}
+
+#[test]
+fn regression_only_a_remote_queue_of_the_same_queue_manager_redirects_to_a_local_one() {
+    let script = r#"
+        record="AUTHREC PROFILE(Q) OBJTYPE(QUEUE) GROUP('g')"
+        echo "ALTER QMGR AUTHREC(ENABLED); DEFINE QLOCAL(Q); SET $record AUTHADD(GET)" >start.mqsc; serve
+        import() {
+            echo "DEFINE QREMOTE(R) RNAME(Q) RQMNAME($1); CLEAR QLOCAL(Q); DELETE $record" >script
+            ferrymq config import --from ibm script
+        }
+        import QM1 && exit 1
+        import FAR
+    "#;
+    assert_has(
+        &shell::run(&Home::new(), &format!("{NODE}{script}")),
+        "GROUP(g) has GET on QUEUE(Q)",
     );
 }

@@ -246,6 +246,7 @@ fn regression_a_queue_is_restricted_before_messages_are_redirected_to_it() {
         ("ALTER QREMOTE(R) XMITQ(OPEN)", false),
         ("DEFINE QALIAS(IN) LIKE(SAME) REPLACE", false),
         ("ALTER QREMOTE(R) RNAME(OPEN) RQMNAME(QM)", false),
+        ("ALTER QREMOTE(R) RNAME(OPEN)", true),
         ("ALTER QREMOTE(R) RQMNAME(OPEN)", false),
         ("DEFINE QALIAS('new-in') TARGET(OPEN)", false),
         ("DEFINE QALIAS(SAME) TARGET(OPEN) REPLACE", true),

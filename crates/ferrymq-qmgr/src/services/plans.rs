@@ -86,7 +86,7 @@ fn response(
         checked: total,
         refusals: refusals.collect(),
         remarks: remarks.iter().map(ToString::to_string).collect(),
-        is_stepwise: false,
+        ..pb::PlanResponse::default()
     })
 }
 
@@ -123,13 +123,13 @@ impl PlansService {
         }
     }
 
-    /// It is only a warning, so that a reviewer who may only display can check a plan.
+    /// Returns a warning, and the commands that authority records refuse. It is no error, so that a reviewer who may only display can check a plan.
     async fn missing_authority(
         &self,
         request: &Request<pb::PlanRequest>,
-    ) -> Result<Option<String>, Status> {
+    ) -> Result<(Option<String>, Vec<u64>), Status> {
         if self.0.has(request, Permission::Administer)? {
-            return Ok(None);
+            return Ok((None, Vec::new()));
         }
         let (server, plan) = (&self.0.server, request.get_ref());
         // Authority records decide only on the queue manager's own node.
@@ -140,28 +140,30 @@ impl PlansService {
         let connected = match connected.transpose() {
             Ok(connected) => handle.zip(connected.flatten()),
             Err(refusal) => {
-                return Ok(Some(format!(
+                let warning = format!(
                     "FMQ8308W: Your run would be refused when it connects ({}). The node's log names the channel and the cause. Use another channel, or ask an administrator to apply the file.",
                     CallError::from_status(&refusal).reason.get()
-                )));
+                );
+                return Ok((Some(warning), Vec::new()));
             }
         };
-        for statement in plan
-            .commands
-            .iter()
-            .filter_map(|it| ferrymq_mqsc::parse(it).ok())
-        {
-            if !connected.as_ref().is_some_and(|(handle, (_, client))| {
-                allows_change(&client.asker, handle, &statement)
-            }) && let Some(object) = statement.action().and_then(|it| it.key())
+        let (mut first, mut unauthorized) = (None, Vec::new());
+        for (index, command) in (0..).zip(&plan.commands) {
+            if let Ok(statement) = ferrymq_mqsc::parse(command)
+                && !connected.as_ref().is_some_and(|(handle, (_, client))| {
+                    allows_change(&client.asker, handle, &statement)
+                })
+                && let Some(object) = statement.action().and_then(|it| it.key())
             {
-                return Ok(Some(format!(
-                    "FMQ8308W: On this connection you lack the authority to change {object}, so your run would be refused (2035). Ask an administrator to apply the file."
-                )));
+                first.get_or_insert(object);
+                unauthorized.extend(connected.is_some().then_some(index));
             }
             tokio::task::yield_now().await;
         }
-        Ok(None)
+        let warning = first.map(|object| format!(
+            "FMQ8308W: On this connection you lack the authority to change {object}, so your run would be refused (2035). Ask an administrator to apply the file."
+        ));
+        Ok((warning, unauthorized))
     }
 
     async fn check(
@@ -239,9 +241,10 @@ impl pb::plans_server::Plans for PlansService {
         request: Request<Streaming<pb::PlanRequest>>,
     ) -> Result<Response<pb::PlanResponse>, Status> {
         let (request, who) = receive(&self.0, request).await?;
-        let warning = self.missing_authority(&request).await?;
+        let (warning, unauthorized) = self.missing_authority(&request).await?;
         let mut answer = Box::pin(self.check(&who, request.into_inner())).await?;
         answer.remarks.extend(warning);
+        answer.unauthorized = unauthorized;
         Ok(Response::new(answer))
     }
 

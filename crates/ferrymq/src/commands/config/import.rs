@@ -99,6 +99,7 @@ pub(super) async fn run(
     );
     let mut execution = None;
     if let Some(target) = target {
+        let original = Box::pin(restrictions::with_own_name(&target.0, &original)).await?;
         match stages::atomic_stages(&original, &definitions, &statements, node.takes_plans) {
             Ok(stages) => {
                 execution = Some(
@@ -246,7 +247,7 @@ fn finish(
             cancelled,
         })?;
     }
-    if unsupported == 0 && wrong == 0 {
+    if unsupported == 0 && wrong == 0 && !cancelled {
         Ok(())
     } else {
         Err(Failure::SomeCommandsFailed)

@@ -7,6 +7,7 @@ use ferrymq_objects::Command;
 use ferrymq_types::{QueueName, ReasonCode, mqrccf};
 
 use crate::commands::config::apply::client_for_plan;
+use crate::commands::sugar::attribute;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation};
 
@@ -45,6 +46,7 @@ pub(super) fn forecast(
             forecast.missed.insert(position);
         } else if !answer.is_empty() && reason != ReasonCode::Q_NOT_EMPTY {
             // The node has not seen the script's other commands, such as a STOP that frees the object.
+            rehearse(&mut definitions, command);
             continue;
         }
         let withheld = restrictions.withheld(&command.text, reason);
@@ -121,6 +123,11 @@ pub(super) async fn ask_node(
         result => result?,
     };
     let takes_plans = report.as_ref().is_some_and(|it| !it.is_stepwise);
+    let unauthorized = report.iter().flat_map(|it| &it.unauthorized);
+    let unauthorized = Vec::from_iter(unauthorized.filter_map(|index| {
+        let why = "You lack the authority for this command (2035). Ask an administrator to import the file.";
+        Some((steps.get(*index)?.0, (ReasonCode::NOT_AUTHORIZED, vec![why.to_owned()])))
+    }));
     let refusals = report
         .into_iter()
         .flat_map(|it| it.refusals)
@@ -131,7 +138,27 @@ pub(super) async fn ask_node(
                 .then_some((position, (reason, answer.lines)))
         });
     Ok(NodeCheck {
-        refusals: refusals.collect(),
+        refusals: unauthorized.into_iter().chain(refusals).collect(),
         takes_plans,
     })
+}
+
+/// Gives the exported definitions their queue manager's name, which tells local routes from remote ones.
+pub(super) async fn with_own_name(
+    connected: &Connected,
+    definitions: &Rehearsal,
+) -> Result<Rehearsal, Failure> {
+    let admin = connected.client.admin();
+    let answer = admin
+        .run_mqsc(&connected.queue_manager(), "DISPLAY QMGR QMNAME")
+        .await?;
+    let mut objects = definitions.queue_manager().clone();
+    if let Some(name) = answer
+        .objects
+        .iter()
+        .find_map(|it| attribute(it, "QMNAME")?.parse().ok())
+    {
+        objects.attributes.name = name;
+    }
+    Ok(Rehearsal::of(&objects))
 }
