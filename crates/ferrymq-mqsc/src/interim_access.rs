@@ -1,5 +1,7 @@
 //! Finds access that the definitions give in the middle of a script, but neither before nor after it.
 
+mod after_failure;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_authority::{
@@ -14,6 +16,7 @@ use ferrymq_types::{ChannelName, Glob, QueueName};
 use crate::admission::{Admission, CHANNEL_LIMITS};
 use crate::export::{Definition, Subject, definitions};
 use crate::partial_plans::TUNING;
+pub(crate) use after_failure::aliases_of;
 
 /// The attributes that can name a queue which gets messages. `RQMNAME` names the default transmission queue.
 const DESTINATIONS: [&str; 8] = [
@@ -37,25 +40,27 @@ pub struct InterimAccess<'a> {
     records_decided: Option<bool>,
     /// See [`Self::after_failure`].
     is_after_failure: bool,
+    /// After a failure, the authorities that the first and the last state have, but not the current one.
+    lost: Findings,
 }
 
 /// What the current state opens more widely than the first or the last, by the descriptions of objects.
 #[derive(Debug, Clone, Default)]
 struct Differences {
-    than_before: Gains,
+    than_before: Findings,
     than_after: BTreeSet<String>,
-    than_both: Gains,
+    than_both: Findings,
 }
 
 /// `None` for the partners of a channel.
-type Gain = Option<(Entity, Authority)>;
+type Access = Option<(Entity, Authority)>;
 
-/// The access that each object has gained, with the step since which it exists.
+/// Differences in access by object, each with the step since which it exists.
 #[derive(Debug, Clone, Default)]
-struct Gains(BTreeMap<String, BTreeMap<Gain, usize>>);
+struct Findings(BTreeMap<String, BTreeMap<Access, usize>>);
 
-impl Gains {
-    fn set(&mut self, subject: &str, gains: impl IntoIterator<Item = Gain>, step: usize) {
+impl Findings {
+    fn set(&mut self, subject: &str, gains: impl IntoIterator<Item = Access>, step: usize) {
         let old = self.0.remove(subject).unwrap_or_default();
         let new = BTreeMap::from_iter(gains.into_iter().map(|gain| {
             let since = old.get(&gain).copied().unwrap_or(step);
@@ -66,7 +71,7 @@ impl Gains {
         }
     }
 
-    fn iter(&self) -> impl Iterator<Item = (&String, &Gain, usize)> {
+    fn iter(&self) -> impl Iterator<Item = (&String, &Access, usize)> {
         self.0.iter().flat_map(|(subject, gains)| {
             gains.iter().map(move |(gain, step)| (subject, gain, *step))
         })
@@ -97,15 +102,7 @@ impl<'a> InterimAccess<'a> {
             generic: BTreeSet::new(),
             records_decided: None,
             is_after_failure: false,
-        }
-    }
-
-    /// For a script that has begun, where each refused command has a cost. An authority that is new and not intended is still unsafe.
-    /// The other rules only ask who can connect and read.
-    pub(crate) fn after_failure(before: &'a QueueManager, intended: &'a QueueManager) -> Self {
-        Self {
-            is_after_failure: true,
-            ..Self::new(before, intended)
+            lost: Findings::default(),
         }
     }
 
@@ -164,7 +161,8 @@ impl<'a> InterimAccess<'a> {
             });
             let (subject, admits) = (
                 format!("channel {name}"),
-                now.is_some_and(|it| it.takes_calls()),
+                now.is_some_and(|it| it.takes_calls())
+                    && (!self.is_after_failure || after_failure::has_readers(state, &name)),
             );
             let found = &mut self.channels;
             found
@@ -200,29 +198,6 @@ impl<'a> InterimAccess<'a> {
         direct
             .map(|(subject, gain, step)| (step, describe_gain(subject, gain)))
             .chain(combined.flatten())
-    }
-
-    /// After a failure, the new authorities to read a queue, each with the step that has given it.
-    pub(crate) fn new_readers(&self, queue: &QueueName) -> Vec<(usize, String)> {
-        let subject = describe(&(AuthorityObject::Queue, queue.to_string()));
-        let gains = self
-            .objects
-            .than_before
-            .0
-            .get(&subject)
-            .into_iter()
-            .flatten();
-        gains
-            .map(|(gain, step)| (*step, describe_gain(&subject, gain)))
-            .collect()
-    }
-
-    /// Whether the partners of a channel get more access in the current `state` than in the last.
-    pub(crate) fn is_unrestricted(&self, state: &QueueManager, channel: &ChannelName) -> bool {
-        let both = Admission::of(state, channel).zip(Admission::of(self.after, channel));
-        both.is_some_and(|(now, after)| {
-            !now.is_within(&after) || (now.takes_calls() && !self.objects.than_after.is_empty())
-        })
     }
 
     fn concerned(
@@ -339,9 +314,8 @@ impl<'a> InterimAccess<'a> {
             } else {
                 existed || remains
             };
-        let counts = |right: &Authority| {
-            !self.is_after_failure || reads(*right) || *right == Authority::Connect
-        };
+        let counts =
+            |right: &Authority| !self.is_after_failure || after_failure::reaches_messages(*right);
         let trimmed = states.map(|it| self.with_records_of(it, object));
         let sources = queue(state, object).and_then(|it| self.filled.get(&it.base().name));
         let exact = AuthorityProfile::new(object.0, &object.1);
@@ -360,6 +334,7 @@ impl<'a> InterimAccess<'a> {
         let records = trimmed.iter().flat_map(|it| it.authorities.values());
         let entities = BTreeSet::from_iter(records.flat_map(|it| it.keys()).chain([&everybody]));
         let (mut than_before, mut than_both, mut than_after) = (Vec::new(), Vec::new(), false);
+        let mut lost = Vec::new();
         for entity in entities.into_iter().filter(|_| !is_absent) {
             let [mut before, now, mut after] = trimmed.each_ref().map(|it| {
                 if is_retargeted(it, state, object) {
@@ -374,23 +349,25 @@ impl<'a> InterimAccess<'a> {
             }
             let gain = |right: &Authority| Some((entity.clone(), *right));
             let [earlier, ..] = &trimmed;
-            let on =
-                |queue: &QueueName| allowed(self.before, entity, &(object.0, queue.to_string()));
-            let on_sources = sources.into_iter().flatten().map(on);
             if self.is_after_failure {
-                let on_target = new_target(self.before, state, object).map(|it| on(&it));
-                let mut old = on_sources
-                    .chain(on_target)
-                    .chain([allowed(earlier, entity, object)]);
-                if old.any(|it| !it.iter().any(counts)) {
-                    than_before.extend(now.iter().filter(|it| counts(it)).map(gain));
+                if now.iter().any(counts) {
+                    if self.is_new_reader(earlier, state, entity, object) {
+                        than_before.extend(now.iter().filter(|it| counts(it)).map(gain));
+                    }
+                    than_after |=
+                        (exists || object.0 != AuthorityObject::Queue) && !after.iter().any(counts);
                 }
-                than_after |= (exists || object.0 != AuthorityObject::Queue)
-                    && now.iter().any(counts)
-                    && !after.iter().any(counts);
+                lost.extend(
+                    before
+                        .intersection(&after)
+                        .filter(|it| !now.contains(it))
+                        .map(gain),
+                );
             } else {
-                for old in on_sources.chain([before.clone()]) {
-                    than_before.extend(now.difference(&old).map(gain));
+                than_before.extend(now.difference(&before).map(gain));
+                for source in sources.into_iter().flatten() {
+                    let on_source = allowed(self.before, entity, &(object.0, source.to_string()));
+                    than_before.extend(now.difference(&on_source).map(gain));
                 }
                 than_after |= !now.is_subset(&after);
             }
@@ -413,6 +390,7 @@ impl<'a> InterimAccess<'a> {
             );
         }
         let subject = describe(object);
+        self.lost.set(&subject, lost, step);
         self.objects.than_both.set(&subject, than_both, step);
         self.objects.than_before.set(&subject, than_before, step);
         self.objects.set_unrestricted(subject, than_after);
@@ -423,7 +401,7 @@ pub(crate) fn reads(right: Authority) -> bool {
     matches!(right.type_word(), "BROWSE" | "GET" | "SUB")
 }
 
-fn describe_gain(subject: &str, gain: &Gain) -> String {
+fn describe_gain(subject: &str, gain: &Access) -> String {
     match gain {
         Some((entity, right)) => format!(
             "{}({}) has {} on {subject}",
@@ -531,18 +509,6 @@ fn is_retargeted(other: &QueueManager, state: &QueueManager, object: &ObjectName
         return false;
     };
     !matches!(other, Queue::Alias(other) if other.target == alias.target)
-}
-
-/// The queue of `before` to which an alias of `before` has been turned.
-fn new_target(
-    before: &QueueManager,
-    state: &QueueManager,
-    object: &ObjectName,
-) -> Option<QueueName> {
-    let target =
-        |objects| QueueName::new(queue(objects, object)?.setting("TARGET")?.as_str()?).ok();
-    let old = target(before)?;
-    target(state).filter(|it| *it != old && before.queues.contains_key(it))
 }
 
 fn allowed(

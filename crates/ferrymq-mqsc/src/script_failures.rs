@@ -3,10 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_objects::{Action, AuthorityChange, DefinitionKey, ObjectClass, Queue, QueueManager};
+use ferrymq_objects::{Action, DefinitionKey, ObjectClass, Queue, QueueManager};
 use ferrymq_types::{ChannelName, ReasonCode, mqrccf};
 
-use crate::interim_access::new_destinations;
+use crate::interim_access::{aliases_of, new_destinations};
 use crate::restrictions::object_stays;
 use crate::script_guard::not_run;
 use crate::{Answer, InterimAccess, Rehearsal, Restrictions, Statement, parse};
@@ -52,6 +52,9 @@ impl ScriptFailures {
                 && Rehearsal::of(objects).apply(it).is_ok()
         });
         self.needs_update |= (is_missed || replaces_channel) && self.missed.insert(position);
+        // An earlier update has assumed that a MOVE finds its target empty.
+        self.needs_update |=
+            !self.missed.is_empty() && matches!(parse(command), Ok(Statement::MoveQueue { .. }));
         if self.failed.insert(position)
             && let Some(deletion @ (Action::Delete { .. } | Action::DeleteAlone { .. })) = action
             && let Some(object) = deletion.key()
@@ -119,13 +122,12 @@ impl ScriptFailures {
                 .unsafe_commands(&script, intended.queue_manager())
                 .split_off(&next);
             found.extend(premature_deletions(&script, &found).split_off(&next));
-            found.extend(resets(&script, &found).split_off(&next));
             if found.is_empty() {
                 return;
             }
             for (position, cause) in found {
                 let text = format!(
-                    "Not run, because a command that controls access has failed. This one would lead to an unsafe state: {cause}. Correct that failure, and run this command again."
+                    "Not run, because a command that controls access has failed, and {cause}. Correct that failure, and then run the refused commands in order."
                 );
                 self.withheld
                     .insert(position, not_run(text, mqrccf::COMMAND_FAILED));
@@ -146,9 +148,18 @@ impl ScriptFailures {
         let (mut access, mut routes) = (InterimAccess::after_failure(before, intended), Vec::new());
         for (position, statement) in script {
             let (previous, action) = (state.clone(), statement.action());
-            let changed = action.and_then(|it| it.key().filter(|_| state.apply(it).is_ok()));
-            if let Statement::MoveQueue { from, to, .. } = statement {
+            let mut changed =
+                Vec::from_iter(action.and_then(|it| it.key().filter(|_| state.apply(it).is_ok())));
+            if let Statement::MoveQueue { from, to, add } = statement {
                 access.note_move(from.clone(), to.clone());
+                // The target keeps its own messages.
+                if *add && before.queues.contains_key(to) {
+                    access.note_move(to.clone(), to.clone());
+                }
+                changed.extend(
+                    aliases_of(state.queue_manager(), to)
+                        .map(|it| DefinitionKey::object(ObjectClass::Queue, it.as_str())),
+                );
             }
             access.follow(*position, state.queue_manager(), changed.as_slice());
             let targets = changed.iter().flat_map(|it| {
@@ -157,7 +168,7 @@ impl ScriptFailures {
             routes.extend(targets.map(|it| (*position, it)));
         }
         let last = state.queue_manager();
-        let mut found = BTreeMap::from_iter(access.exposures());
+        let mut exposures = Vec::from_iter(access.exposures());
         // The authorities on these names were meant for an alias, or for a new queue.
         for (name, queue) in last.queues.iter() {
             let is_same = |all: &QueueManager| {
@@ -169,14 +180,25 @@ impl ScriptFailures {
             if !matches!(queue, Queue::Alias(_))
                 && (is_to_be_alias || (is_same(before) && !is_same(intended)))
             {
-                found.extend(access.new_readers(name));
+                exposures.extend(access.new_readers(name));
             }
         }
+        let mut found = BTreeMap::from_iter(exposures.into_iter().map(|(position, it)| {
+            (
+                position,
+                format!("this one would lead to an unsafe state: {it}"),
+            )
+        }));
+        found.extend(
+            access.losses().filter(|(it, _)| {
+                matches!(script.get(it), Some(Statement::ChangeAuthorities { .. }))
+            }),
+        );
         for (position, target) in routes {
             if intended.queues.contains_key(&target) && !last.queues.contains_key(&target) {
                 found.insert(
                     position,
-                    format!("messages go to {target}, which is not defined"),
+                    format!("messages would go to {target}, which is not defined"),
                 );
             }
         }
@@ -187,7 +209,7 @@ impl ScriptFailures {
             {
                 found.insert(
                     *position,
-                    format!("channel {name} runs before access is restricted"),
+                    format!("channel {name} would run before access is restricted"),
                 );
             }
         }
@@ -227,45 +249,8 @@ fn premature_deletions(
         });
         if let Some((_, successor)) = successor {
             let cause =
-                format!("{name} is deleted, but the new definition of {successor} is missing");
+                format!("{name} would be deleted without the new definition of {successor}");
             found.extend(positions.into_iter().map(|it| (it, cause.clone())));
-        }
-    }
-    found
-}
-
-/// The commands that revoke authorities which a later `withheld` command was to grant again.
-fn resets(
-    script: &BTreeMap<usize, Statement>,
-    withheld: &BTreeMap<usize, String>,
-) -> BTreeMap<usize, String> {
-    let (mut granted, mut found) = (BTreeMap::<_, BTreeSet<_>>::new(), BTreeMap::new());
-    for (position, statement) in script.iter().rev() {
-        let Statement::ChangeAuthorities {
-            profile,
-            entities,
-            change,
-        } = statement
-        else {
-            continue;
-        };
-        let later = granted.entry((profile, entities)).or_default();
-        let is_reset = match change {
-            AuthorityChange::Set { add, .. } if withheld.contains_key(position) => {
-                later.extend(add.iter().copied());
-                false
-            }
-            AuthorityChange::Set { remove, .. } => !later.is_disjoint(remove),
-            AuthorityChange::Delete => !later.is_empty(),
-        };
-        if is_reset {
-            found.insert(
-                *position,
-                format!(
-                    "authorities on {} are revoked, and not granted again",
-                    profile.as_str()
-                ),
-            );
         }
     }
     found

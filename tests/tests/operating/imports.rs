@@ -186,9 +186,12 @@ fn regression_nothing_is_imported_if_the_caller_may_not_set_a_restriction() {
         record ORDERS QUEUE NONE | cat allowed - >script
         ferrymq config import --from ibm script 2>&1 && exit 1
         ferrymq config import --from ibm allowed
+        (. c/admin.env; ferrymq mqsc -q -e "$(record self QMGR CHG)")
+        { record IN QUEUE CRT,CHG; echo 'DEFINE QALIAS(IN) TARGET(FIRST); ALTER QALIAS(IN) TARGET(FIRST)'; } >script
+        ferrymq config import --from ibm script
     "#;
     let out = shell::run(&Home::new(), script);
-    assert_has(&out, "You lack the authority for this command");
+    assert_has(&out, "you lack the authority for it");
     assert_has(&out, "nothing is imported");
 }
 

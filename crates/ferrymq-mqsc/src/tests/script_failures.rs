@@ -123,6 +123,10 @@ fn regression_a_failed_alias_or_channel_keeps_out_new_readers_and_nothing_else()
             "-SET AUTHREC PROFILE('PAY.*') # AUTHADD(BROWSE);DEFINE QLOCAL(PAY.US);ALTER SUB(S) DEST(PAY.US)",
             "-SET AUTHREC PROFILE('**') # AUTHRMV(ALL);-SET AUTHREC PROFILE('**') # AUTHADD(PUT,GET)",
             "SET AUTHREC PROFILE(Q) # AUTHRMV(ALL);SET AUTHREC PROFILE(Q) # AUTHADD(GET,BROWSE,DSP);SET AUTHREC PROFILE(PAY.EU) # AUTHADD(INQ)",
+            "-SET AUTHREC PROFILE('**') # AUTHADD(GET);-DELETE AUTHREC PROFILE(Q) #",
+            "-SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) PRINCIPAL('eve','bob') AUTHRMV(ALL);-SET AUTHREC PROFILE('**') # AUTHADD(PUT,GET)",
+            "SET AUTHREC PROFILE('**') # AUTHRMV(ALL);SET AUTHREC PROFILE('**') # AUTHADD(PUT);-SET AUTHREC PROFILE('**') # AUTHADD(GET)",
+            "DEFINE QLOCAL(N);SET AUTHREC PROFILE(N) # AUTHADD(GET);MOVE QLOCAL(Q) TOQLOCAL(N);DELETE QLOCAL(Q)",
             "DEFINE QLOCAL(N);MOVE QLOCAL(Q) TOQLOCAL(N);DELETE QLOCAL(Q);DEFINE QALIAS(Q) TARGET(N);SET AUTHREC PROFILE(Q) # AUTHADD(GET)",
         ];
         check(
@@ -138,6 +142,36 @@ fn regression_a_failed_alias_or_channel_keeps_out_new_readers_and_nothing_else()
         "!DELETE QLOCAL(PAY.EU);-SET AUTHREC PROFILE(PAY.EU) # AUTHADD(GET);DEFINE QALIAS(PAY.EU) TARGET(NEW);START CHANNEL(A)",
         "!MOVE QLOCAL(PAY.EU) TOQLOCAL(NEW);!DELETE QLOCAL(PAY.EU);DEFINE QALIAS(PAY.EU) TARGQ(NEW);SET AUTHREC PROFILE(PAY.EU) # AUTHADD(GET)",
     ].map(|it| (PRODUCER, it)));
+}
+
+#[test]
+fn regression_after_a_failed_channel_restriction_an_alias_may_only_follow_its_messages() {
+    let earlier = "SET AUTHREC PROFILE('I*') # AUTHADD(GET);DEFINE QLOCAL(Q);DEFINE QLOCAL(I2);DEFINE CHANNEL(R) CHLTYPE(RCVR)";
+    for script in [
+        "DELETE QALIAS(IN);MOVE QLOCAL(PAY.EU) TOQLOCAL(Q);DEFINE QALIAS(IN) TARGET(Q)",
+        "ALTER QALIAS(IN) TARGET(Q);MOVE QLOCAL(PAY.EU) TOQLOCAL(Q)",
+        "MOVE QLOCAL(PAY.EU) TOQLOCAL(Q) TYPE(ADD);-ALTER QALIAS(IN) TARGET(Q)",
+        "-ALTER QALIAS(IN) TARGET(Q)",
+        "-DEFINE QALIAS(I3) TARGET(Q)",
+        "-DELETE QLOCAL(I2);-DEFINE QALIAS(I2) TARGET(Q)",
+        "DEFINE QLOCAL(N);MOVE QLOCAL(Q) TOQLOCAL(N);-ALTER QALIAS(IN) TARGET(N)",
+        "-MOVE QLOCAL(Q) TOQLOCAL(PAY.EU);SET AUTHREC PROFILE(Q) # AUTHADD(PUT)",
+    ] {
+        // The partner of a receiver reads nothing.
+        check(&[
+            (
+                earlier,
+                &format!("!ALTER CHANNEL(A) CHLTYPE(SVRCONN) SSLPEER('CN=a');{script}"),
+            ),
+            (
+                earlier,
+                &format!(
+                    "!ALTER CHANNEL(R) CHLTYPE(RCVR) SSLPEER('CN=a');{}",
+                    script.replace('-', "")
+                ),
+            ),
+        ]);
+    }
 }
 
 #[test]
