@@ -24,6 +24,10 @@ const TESTS_PER_CORE: usize = 3;
 const ONLY_IN_ALL: &[(&str, &str)] = &[
     ("Helm and promtool", "test(/^operating::helm::/)"),
     ("chaos with replicas", "test(/^chaos::.*replicated/)"),
+    (
+        "generated imports",
+        "test(an_import_leaves_no_access_after) | test(an_import_has_the_result_of)",
+    ),
     ("the slow transfer", "test(ends_a_slow_transfer)"),
     ("power cuts in an ingestion", "test(/^power_cuts::/)"),
     ("the flood", "test(survives_a_flood)"),

@@ -60,11 +60,11 @@ type Access = Option<(Entity, Authority)>;
 struct Findings(BTreeMap<String, BTreeMap<Access, usize>>);
 
 impl Findings {
-    fn set(&mut self, subject: &str, gains: impl IntoIterator<Item = Access>, step: usize) {
+    fn set(&mut self, subject: &str, found: impl IntoIterator<Item = Access>, step: usize) {
         let old = self.0.remove(subject).unwrap_or_default();
-        let new = BTreeMap::from_iter(gains.into_iter().map(|gain| {
-            let since = old.get(&gain).copied().unwrap_or(step);
-            (gain, since)
+        let new = BTreeMap::from_iter(found.into_iter().map(|access| {
+            let since = old.get(&access).copied().unwrap_or(step);
+            (access, since)
         }));
         if !new.is_empty() {
             self.0.insert(subject.to_owned(), new);
@@ -72,8 +72,10 @@ impl Findings {
     }
 
     fn iter(&self) -> impl Iterator<Item = (&String, &Access, usize)> {
-        self.0.iter().flat_map(|(subject, gains)| {
-            gains.iter().map(move |(gain, step)| (subject, gain, *step))
+        self.0.iter().flat_map(|(subject, found)| {
+            found
+                .iter()
+                .map(move |(access, step)| (subject, access, *step))
         })
     }
 }
@@ -108,7 +110,13 @@ impl<'a> InterimAccess<'a> {
 
     /// Notes that a queue gets the messages of another, which its earlier readers were not meant to see.
     pub fn note_move(&mut self, source: QueueName, target: QueueName) {
-        self.fill(target).insert(source);
+        // After a failure, messages that pass through a queue keep their origin.
+        let earlier = self
+            .filled
+            .get(&source)
+            .filter(|it| self.is_after_failure && source != target && !it.is_empty());
+        let origins = earlier.cloned().unwrap_or_else(|| [source].into());
+        self.fill(target).extend(origins);
     }
 
     fn fill(&mut self, target: QueueName) -> &mut BTreeSet<QueueName> {

@@ -187,7 +187,9 @@ fn regression_nothing_is_imported_if_the_caller_may_not_set_a_restriction() {
         ferrymq config import --from ibm script 2>&1 && exit 1
         ferrymq config import --from ibm allowed
         (. c/admin.env; ferrymq mqsc -q -e "$(record self QMGR CHG)")
-        { record IN QUEUE CRT,CHG; echo 'DEFINE QALIAS(IN) TARGET(FIRST); ALTER QALIAS(IN) TARGET(FIRST)'; } >script
+        { record IN QUEUE CRT,CHG; echo 'DEFINE QALIAS(IN) TARGET(FIRST); ALTER QALIAS(IN) TARGET(ORDERS)'; } >script
+        ferrymq config import --from ibm script 2>&1 | grep 'nothing is imported'
+        ferrymq mqsc -q -e "$(head -1 script)"
         ferrymq config import --from ibm script
     "#;
     let out = shell::run(&Home::new(), script);
@@ -230,4 +232,28 @@ fn regression_only_a_remote_queue_of_the_same_queue_manager_redirects_to_a_local
         &shell::run(&Home::new(), &format!("{NODE}{script}")),
         "GROUP(g) has GET on QUEUE(Q)",
     );
+}
+
+#[test]
+fn an_import_does_not_purge_the_source_of_a_withheld_move() {
+    let script = r#"
+        channel='CHANNEL(SHOP) CHLTYPE(SVRCONN)'
+        echo "ALTER QMGR AUTHREC(ENABLED); DEFINE QLOCAL(HELD); DEFINE QLOCAL(OUT); DEFINE $channel" >start.mqsc
+        echo "SET AUTHREC PROFILE(OUT) OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET)" >>start.mqsc; serve
+        ferrymq put HELD kept
+        # Their report fills the pipe.
+        yes 'DEFINE QLOCAL(A) MAXDEPTH(X)' | head -5000 >long
+        echo "ALTER $channel MCAUSER('few'); MOVE QLOCAL(HELD) TOQLOCAL(OUT); DELETE QLOCAL(HELD) PURGE; DEFINE QLOCAL(LAST)" >>long
+        ferrymq config import --from ibm long | { read; ferrymq mqsc -q -e "ALTER $channel DESCR('theirs')"; tail -5; }
+        ferrymq get HELD
+    "#;
+    let out = shell::run(&Home::new(), &format!("{NODE}{script}"));
+    for expected in [
+        "QUEUE(OUT) is opened before channel SHOP",
+        "may have left messages on HELD",
+        "1 accepted",
+        "kept",
+    ] {
+        assert_has(&out, expected);
+    }
 }

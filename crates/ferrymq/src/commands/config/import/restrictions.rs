@@ -81,7 +81,7 @@ pub(super) async fn ask_node(
     script: &[ScriptCommand],
 ) -> Result<NodeCheck, Failure> {
     let (mut steps, mut plan, mut emptied) = (Vec::new(), Vec::new(), BTreeSet::new());
-    let (mut too_new, mut first_grant) = (BTreeMap::new(), None);
+    let mut too_new = BTreeMap::new();
     for (position, command) in script.iter().enumerate() {
         let Ok(mut statement) = command.statement.clone() else {
             continue;
@@ -101,9 +101,6 @@ pub(super) async fn ask_node(
             {
                 let why = "The node's release does not support this command. Upgrade all nodes and run `ferrymq cluster upgrade --confirm`.";
                 too_new.insert(position, (ReasonCode::NODES_TOO_OLD, vec![why.to_owned()]));
-            }
-            if matches!(statement, Statement::ChangeAuthorities { .. }) {
-                first_grant.get_or_insert(steps.len());
             }
             steps.push((position, is_emptied));
             plan.push(statement.to_string());
@@ -126,18 +123,10 @@ pub(super) async fn ask_node(
         result => result?,
     };
     let takes_plans = report.as_ref().is_some_and(|it| !it.is_stepwise);
-    let mut unauthorized = BTreeSet::from_iter(report.iter().flat_map(|it| &it.unauthorized));
-    // The caller may grant itself what the later commands need.
-    if let Some(grant) = first_grant.filter(|it| !unauthorized.contains(it)) {
-        unauthorized.retain(|it| **it < grant);
-    }
-    let unauthorized = Vec::from_iter(unauthorized.into_iter().filter_map(|index| {
-        let why =
-            "you lack the authority for it (2035), so ask an administrator to import the file";
-        Some((
-            steps.get(*index)?.0,
-            (ReasonCode::NOT_AUTHORIZED, vec![why.to_owned()]),
-        ))
+    let unauthorized = report.iter().flat_map(|it| &it.unauthorized);
+    let unauthorized = Vec::from_iter(unauthorized.filter_map(|index| {
+        let why = "you lack the authority for it (2035); get that first, or ask an administrator to import the file";
+        Some((steps.get(*index)?.0, (ReasonCode::NOT_AUTHORIZED, vec![why.to_owned()])))
     }));
     let refusals = report
         .into_iter()
