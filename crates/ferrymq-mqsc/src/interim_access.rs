@@ -110,11 +110,10 @@ impl<'a> InterimAccess<'a> {
 
     /// Notes that a queue gets the messages of another, which its earlier readers were not meant to see.
     pub fn note_move(&mut self, source: QueueName, target: QueueName) {
-        // After a failure, messages that pass through a queue keep their origin.
-        let earlier = self
-            .filled
-            .get(&source)
-            .filter(|it| self.is_after_failure && source != target && !it.is_empty());
+        // After a failure, messages that pass through a new queue keep their origin.
+        let earlier = self.filled.get(&source).filter(|it| {
+            self.is_after_failure && !self.before.queues.contains_key(&source) && !it.is_empty()
+        });
         let origins = earlier.cloned().unwrap_or_else(|| [source].into());
         self.fill(target).extend(origins);
     }

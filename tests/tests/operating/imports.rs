@@ -188,7 +188,7 @@ fn regression_nothing_is_imported_if_the_caller_may_not_set_a_restriction() {
         ferrymq config import --from ibm allowed
         (. c/admin.env; ferrymq mqsc -q -e "$(record self QMGR CHG)")
         { record IN QUEUE CRT,CHG; echo 'DEFINE QALIAS(IN) TARGET(FIRST); ALTER QALIAS(IN) TARGET(ORDERS)'; } >script
-        ferrymq config import --from ibm script 2>&1 | grep 'nothing is imported'
+        ferrymq config import --from ibm script 2>&1 | grep 'you lack the authority' >/dev/null
         ferrymq mqsc -q -e "$(head -1 script)"
         ferrymq config import --from ibm script
     "#;
