@@ -45,6 +45,20 @@ pub(super) async fn display(
         .objects)
 }
 
+/// The name of the queue manager that answers. Empty if the caller may not display it.
+pub(super) async fn queue_manager_name(connected: &Connected) -> Result<String, Failure> {
+    let shown = connected
+        .client
+        .admin()
+        .run_mqsc(&connected.queue_manager(), "DISPLAY QMGR QMNAME")
+        .await?
+        .objects;
+    Ok(shown
+        .first()
+        .map(|it| value(it, "QMNAME"))
+        .unwrap_or_default())
+}
+
 /// Displays every object of a kind with all its attributes.
 pub(super) fn all(noun: &'static str) -> Command {
     Command::new("DISPLAY", noun, "*").flag("ALL")

@@ -16,6 +16,7 @@ use serde::Serialize;
 
 use super::{LineDocument, read_text, rehearsal};
 use crate::cli::Origin;
+use crate::commands::sugar::queue_manager_name;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
 use execution::Execution;
@@ -99,7 +100,12 @@ pub(super) async fn run(
     );
     let mut execution = None;
     if let Some(target) = target {
-        let original = Box::pin(restrictions::with_own_name(&target.0, &original)).await?;
+        // An export lacks the name, which tells local routes from remote ones.
+        let mut objects = original.queue_manager().clone();
+        if let Ok(name) = Box::pin(queue_manager_name(&target.0)).await?.parse() {
+            objects.attributes.name = name;
+        }
+        let original = Rehearsal::of(&objects);
         match stages::atomic_stages(&original, &definitions, &statements, node.takes_plans) {
             Ok(stages) => {
                 execution = Some(

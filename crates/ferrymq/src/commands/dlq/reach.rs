@@ -62,9 +62,7 @@ async fn others(connected: &Connected) -> Option<(String, UniformCluster)> {
     let all = connected.client.placement().uniform_clusters().await.ok()?;
     let mut name = connected.queue_manager();
     if name.is_empty() && !all.clusters.is_empty() {
-        let command = Command::starting("DISPLAY QMGR QMNAME");
-        let shown = sugar::display(connected, "QMGR", command, 0).await.ok()?;
-        name = sugar::value(shown.first()?, "QMNAME");
+        name = sugar::queue_manager_name(connected).await.ok()?;
     }
     let mut cluster = all
         .clusters

@@ -150,7 +150,8 @@ impl<'a> Execution<'a> {
             }
             let statements = Vec::from_iter(rest.iter().map(|(_, it)| *it));
             let Some(mut refusals) = self.runner.run_as_plan(invocation, &statements).await? else {
-                return Err(Failure::Usage(NO_PLANS.to_owned()));
+                return Err(Failure::Usage(NO_PLANS.to_owned())
+                    .after(format!("{first} commands processed")));
             };
             if refusals.is_empty() {
                 self.results

@@ -7,7 +7,6 @@ use ferrymq_objects::Command;
 use ferrymq_types::{QueueName, ReasonCode, mqrccf};
 
 use crate::commands::config::apply::client_for_plan;
-use crate::commands::sugar::attribute;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation};
 
@@ -141,24 +140,4 @@ pub(super) async fn ask_node(
         refusals: unauthorized.into_iter().chain(refusals).collect(),
         takes_plans,
     })
-}
-
-/// Gives the exported definitions their queue manager's name, which tells local routes from remote ones.
-pub(super) async fn with_own_name(
-    connected: &Connected,
-    definitions: &Rehearsal,
-) -> Result<Rehearsal, Failure> {
-    let admin = connected.client.admin();
-    let answer = admin
-        .run_mqsc(&connected.queue_manager(), "DISPLAY QMGR QMNAME")
-        .await?;
-    let mut objects = definitions.queue_manager().clone();
-    if let Some(name) = answer
-        .objects
-        .iter()
-        .find_map(|it| attribute(it, "QMNAME")?.parse().ok())
-    {
-        objects.attributes.name = name;
-    }
-    Ok(Rehearsal::of(&objects))
 }
