@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_authority::{REST_PROFILE, check_user};
+use ferrymq_authority::{REST_PROFILE, blocks_partners_of, check_user};
 use ferrymq_objects::{
     ChannelRule, CheckClient, ConnectionAuthentication, Enabled, QueueManager, UserSource,
 };
@@ -32,6 +32,29 @@ pub(crate) struct Admission {
 
 impl Admission {
     pub(crate) fn of(objects: &QueueManager, name: &ChannelName) -> Option<Self> {
+        Self::with_rules(objects, name, |_| true)
+    }
+
+    /// Without the mappings that a `later` state has removed, and whose partners it blocks.
+    pub(crate) fn without_blocked(
+        objects: &QueueManager,
+        name: &ChannelName,
+        later: &QueueManager,
+    ) -> Option<Self> {
+        Self::with_rules(objects, name, |rule| {
+            let mut remaining = later.channel_rules.get(&rule.profile).into_iter().flatten();
+            !rule.rule_type.is_map()
+                || later.attributes.channel_authentication != Enabled::Yes
+                || remaining.any(|it| it.is_same(rule))
+                || !blocks_partners_of(later, name.as_str(), rule)
+        })
+    }
+
+    fn with_rules(
+        objects: &QueueManager,
+        name: &ChannelName,
+        counts: impl Fn(&ChannelRule) -> bool,
+    ) -> Option<Self> {
         let (channel, mut found) = (objects.channels.get(name), Self::default());
         // The REST API has records, but no channel.
         if channel.is_none() && name.as_str() != REST_PROFILE {
@@ -55,20 +78,21 @@ impl Admission {
             return Some(found);
         }
         let authentication = objects.connection_authentication();
-        if authentication != Ok(ConnectionAuthentication::OFF) {
+        if serves_applications(objects, name) && authentication != Ok(ConnectionAuthentication::OFF)
+        {
             found.limits.insert(format!("{authentication:?}"));
+            found.others.extend(
+                authentication
+                    .is_ok_and(|it| it.adopt)
+                    .then(|| "ADOPTCTX".to_owned()),
+            );
         }
-        found.others.extend(
-            authentication
-                .is_ok_and(|it| it.adopt)
-                .then(|| "ADOPTCTX".to_owned()),
-        );
         let is_enabled = objects.attributes.channel_authentication == Enabled::Yes;
         for rule in objects.channel_rules.values().flatten() {
             let takes_patterns = channel.is_some() || !rule.addresses.is_empty();
             let applies = rule.profile == name.as_str()
                 || (takes_patterns && Glob::Asterisk.matches(&rule.profile, name.as_str()));
-            if is_enabled && !rule.warn && applies {
+            if is_enabled && !rule.warn && applies && counts(rule) {
                 found.add_rule(objects, name, rule);
             }
         }
@@ -120,4 +144,12 @@ impl Admission {
             && self.others == other.others
             && self.mappings.iter().eq(unblocked)
     }
+}
+
+/// Whether the partners of a channel sign in, and read with their authority records. The REST API has no channel definition.
+pub(crate) fn serves_applications(objects: &QueueManager, name: &ChannelName) -> bool {
+    objects
+        .channels
+        .get(name)
+        .is_none_or(|it| matches!(it.type_word(), "SVRCONN" | "AMQP"))
 }

@@ -1,6 +1,8 @@
 //! Finds access that the definitions give in the middle of a script, but neither before nor after it.
 
 mod after_failure;
+mod arrivals;
+mod readers;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,19 +11,16 @@ use ferrymq_authority::{
 };
 use ferrymq_objects::{
     AttributeValue, Authority, AuthorityObject, AuthorityProfile, DefinitionKey, Entity, KeptKind,
-    KeptName, ObjectClass, Queue, QueueManager,
+    ObjectClass, Queue, QueueManager,
 };
 use ferrymq_types::{ChannelName, Glob, QueueName};
 
-use crate::admission::{Admission, CHANNEL_LIMITS};
+use crate::admission::{Admission, CHANNEL_LIMITS, serves_applications};
 use crate::export::{Definition, Subject, definitions};
 use crate::partial_plans::TUNING;
-pub(crate) use after_failure::aliases_of;
-
-/// The attributes that can name a queue which gets messages. `RQMNAME` names the default transmission queue.
-const DESTINATIONS: [&str; 8] = [
-    "BOQNAME", "DEADQ", "DEFXMITQ", "DEST", "RNAME", "RQMNAME", "TARGET", "XMITQ",
-];
+use crate::routes::Place;
+use arrivals::{Arrivals, is_local};
+use readers::{Outlets, place, queue_name};
 
 /// Follows the states of a script that take effect separately.
 #[derive(Debug, Clone)]
@@ -30,10 +29,12 @@ pub struct InterimAccess<'a> {
     after: &'a QueueManager,
     channels: Differences,
     objects: Differences,
-    /// The queues that get other messages, each with the sources of its moves.
-    filled: BTreeMap<QueueName, BTreeSet<QueueName>>,
-    /// Those noted since the previous state.
-    unchecked: Vec<DefinitionKey>,
+    arrivals: Arrivals<'a>,
+    /// After a failure, those of the whole script as it was intended.
+    expected: Option<&'a Arrivals<'a>>,
+    outlets: Outlets,
+    /// The sources and targets of all moves of the script.
+    planned_moves: &'a [(QueueName, QueueName)],
     /// The profiles with wildcards, of all states so far.
     generic: BTreeSet<AuthorityProfile>,
     /// Whether authority records decided in the previous state. The first record can change that for all objects.
@@ -71,12 +72,15 @@ impl Findings {
         }
     }
 
-    fn iter(&self) -> impl Iterator<Item = (&String, &Access, usize)> {
-        self.0.iter().flat_map(|(subject, found)| {
-            found
-                .iter()
-                .map(move |(access, step)| (subject, access, *step))
-        })
+    fn since(&self, first: usize) -> impl Iterator<Item = (&String, &Access, usize)> {
+        self.0
+            .iter()
+            .flat_map(|(subject, found)| {
+                found
+                    .iter()
+                    .map(move |(access, step)| (subject, access, *step))
+            })
+            .filter(move |(_, _, step)| *step >= first)
     }
 }
 
@@ -99,8 +103,10 @@ impl<'a> InterimAccess<'a> {
             after,
             channels: Differences::default(),
             objects: Differences::default(),
-            filled: BTreeMap::new(),
-            unchecked: Vec::new(),
+            arrivals: Arrivals::new(before),
+            outlets: Outlets::new([before, after]),
+            expected: None,
+            planned_moves: &[],
             generic: BTreeSet::new(),
             records_decided: None,
             is_after_failure: false,
@@ -108,20 +114,16 @@ impl<'a> InterimAccess<'a> {
         }
     }
 
-    /// Notes that a queue gets the messages of another, which its earlier readers were not meant to see.
-    pub fn note_move(&mut self, source: QueueName, target: QueueName) {
-        // After a failure, messages that pass through a new queue keep their origin.
-        let earlier = self.filled.get(&source).filter(|it| {
-            self.is_after_failure && !self.before.queues.contains_key(&source) && !it.is_empty()
-        });
-        let origins = earlier.cloned().unwrap_or_else(|| [source].into());
-        self.fill(target).extend(origins);
+    /// Takes the sources and targets of all moves of the script, so that an alias can follow its messages.
+    #[must_use]
+    pub const fn with_moves(mut self, moves: &'a [(QueueName, QueueName)]) -> Self {
+        self.planned_moves = moves;
+        self
     }
 
-    fn fill(&mut self, target: QueueName) -> &mut BTreeSet<QueueName> {
-        self.unchecked
-            .push(DefinitionKey::object(ObjectClass::Queue, target.as_str()));
-        self.filled.entry(target).or_default()
+    /// Notes that a queue gets the messages of another in the next state.
+    pub fn note_move(&mut self, source: QueueName, target: QueueName) {
+        self.arrivals.note_move(source, target);
     }
 
     /// Takes the next state, and the definitions that have changed since the previous one.
@@ -130,26 +132,39 @@ impl<'a> InterimAccess<'a> {
     /// What it may expose.
     pub fn check(&mut self, state: &QueueManager, changed: &[DefinitionKey]) -> Result<(), String> {
         self.follow(0, state, changed);
-        self.exposures().next().map_or(Ok(()), |(_, it)| Err(it))
+        self.exposures_since(0)
+            .next()
+            .map_or(Ok(()), |(_, it)| Err(it))
     }
 
     /// Takes the next state, which may be unsafe, and a number for the step that has led to it.
     pub(crate) fn follow(&mut self, step: usize, state: &QueueManager, changed: &[DefinitionKey]) {
+        let mut keys = BTreeSet::from_iter(changed.iter().cloned());
         for key in changed {
-            for target in new_destinations(self.before, state, key) {
-                self.fill(target);
-            }
+            self.outlets.note(state, key);
         }
+        keys.extend(
+            self.arrivals
+                .follow(state, changed)
+                .iter()
+                .map(|it| match it {
+                    Place::Queue(name) => {
+                        DefinitionKey::Object(ObjectClass::Queue, name.to_string())
+                    }
+                    Place::Topics => DefinitionKey::QueueManager,
+                }),
+        );
+        let outlets = keys
+            .iter()
+            .filter_map(queue_name)
+            .flat_map(|it| self.outlets.of(&it));
+        keys.extend(Vec::from_iter(outlets.cloned()));
         let decides = records_decide(state);
-        let is_same_mode = self.records_decided.replace(decides) == Some(decides);
-        let changed = if is_same_mode {
-            changed
-        } else {
-            &[DefinitionKey::QueueManager]
-        };
+        if self.records_decided.replace(decides) != Some(decides) {
+            keys = [DefinitionKey::QueueManager].into();
+        }
         let (mut channels, mut objects) = (BTreeSet::new(), BTreeSet::new());
-        let filled = std::mem::take(&mut self.unchecked);
-        for key in BTreeSet::from_iter(changed.iter().chain(&filled)) {
+        for key in &keys {
             let concerned = self.concerned(state, key);
             channels.extend(concerned.0);
             objects.extend(concerned.1);
@@ -158,49 +173,36 @@ impl<'a> InterimAccess<'a> {
         self.generic
             .extend(patterns.filter_map(|(kind, name)| AuthorityProfile::new(*kind, name)));
         for name in channels {
-            let [before, now, after] =
-                [self.before, state, self.after].map(|it| Admission::of(it, &name));
-            // A sender that is to be deleted admits nobody, and has no restriction to come.
-            let now = now.filter(|it| it.takes_calls() || after.is_some());
-            let [than_before, than_after] = [before, after].map(|other| {
-                now.as_ref()
-                    .is_some_and(|now| !other.is_some_and(|it| now.is_within(&it)))
-            });
-            let (subject, admits) = (
-                format!("channel {name}"),
-                now.is_some_and(|it| it.takes_calls())
-                    && (!self.is_after_failure || after_failure::has_readers(state, &name)),
-            );
-            let found = &mut self.channels;
-            found
-                .than_both
-                .set(&subject, (than_before && than_after).then_some(None), step);
-            found
-                .than_before
-                .set(&subject, (admits && than_before).then_some(None), step);
-            found.set_unrestricted(subject, admits && than_after);
+            self.compare_partners(step, state, &name);
         }
         for object in objects {
             self.compare_rights(step, state, &object);
         }
     }
 
-    /// What the current state may expose, each with the step that has opened it.
-    pub(crate) fn exposures(&self) -> impl Iterator<Item = (usize, String)> {
+    /// What the current state may expose, each with the step that has opened it, from the `first` step on.
+    pub(crate) fn exposures_since(&self, first: usize) -> impl Iterator<Item = (usize, String)> {
         let pairs = [
             (&self.channels, &self.objects),
             (&self.objects, &self.channels),
         ];
-        let direct = pairs.into_iter().flat_map(|(it, _)| it.than_both.iter());
+        let direct = pairs
+            .into_iter()
+            .flat_map(move |(it, _)| it.than_both.since(first));
         // A caller needs both a channel and an authority.
-        let combined = pairs.into_iter().filter_map(|(opened, other)| {
+        let combined = pairs.into_iter().filter_map(move |(opened, other)| {
             let unrestricted = other.than_after.first()?;
-            Some(opened.than_before.iter().map(move |(opened, _, step)| {
-                (
-                    step,
-                    format!("{opened} is opened before {unrestricted} is restricted"),
-                )
-            }))
+            Some(
+                opened
+                    .than_before
+                    .since(first)
+                    .map(move |(opened, _, step)| {
+                        (
+                            step,
+                            format!("{opened} is opened before {unrestricted} is restricted"),
+                        )
+                    }),
+            )
         });
         direct
             .map(|(subject, gain, step)| (step, describe_gain(subject, gain)))
@@ -229,6 +231,11 @@ impl<'a> InterimAccess<'a> {
                 .chain(topics)
                 .chain(it.authorities.keys().map(example))
         });
+        let undefined = self
+            .arrivals
+            .queues()
+            .filter(|name| !states.iter().any(|it| it.queues.contains_key(*name)));
+        let objects = objects.chain(undefined.map(|it| (AuthorityObject::Queue, it.to_string())));
         // The key of a queue has its adapted name.
         let only = |object: ObjectName| {
             let stored = states.into_iter().filter_map(|it| queue(it, &object));
@@ -311,6 +318,33 @@ impl<'a> InterimAccess<'a> {
         }
     }
 
+    fn compare_partners(&mut self, step: usize, state: &QueueManager, name: &ChannelName) {
+        let [mut before, now, after] =
+            [self.before, state, self.after].map(|it| Admission::of(it, name));
+        // The partners of a channel that could not be deleted may still lose their records.
+        if self.is_after_failure && now.is_some() && after.is_none() {
+            before = Admission::without_blocked(self.before, name, state);
+        }
+        let [sends_more, loses_queue] = self.compare_sending(state, name);
+        // A sender that is to be deleted with its queue admits nobody, and has no restriction to come.
+        let now = now.filter(|it| it.takes_calls() || after.is_some() || loses_queue);
+        let [than_before, than_after] = [before, after].map(|other| {
+            now.as_ref()
+                .is_some_and(|now| !other.is_some_and(|it| now.is_within(&it)))
+        });
+        let than_both = (than_before || sends_more) && (than_after || loses_queue);
+        let admits = now.is_some_and(|it| it.takes_calls())
+            && (!self.is_after_failure || serves_applications(state, name));
+        let (subject, found) = (format!("channel {name}"), &mut self.channels);
+        found
+            .than_both
+            .set(&subject, than_both.then_some(None), step);
+        found
+            .than_before
+            .set(&subject, (admits && than_before).then_some(None), step);
+        found.set_unrestricted(subject, admits && than_after);
+    }
+
     fn compare_rights(&mut self, step: usize, state: &QueueManager, object: &ObjectName) {
         let states = [self.before, state, self.after];
         let [existed, exists, remains] = states.map(|it| queue(it, object).is_some());
@@ -324,7 +358,12 @@ impl<'a> InterimAccess<'a> {
         let counts =
             |right: &Authority| !self.is_after_failure || after_failure::reaches_messages(*right);
         let trimmed = states.map(|it| self.with_records_of(it, object));
-        let sources = queue(state, object).and_then(|it| self.filled.get(&it.base().name));
+        let reached = place(state, object);
+        let gets_more = reached.iter().any(|it| self.arrivals.at(it).is_some());
+        let hides_queue = exists
+            && !remains
+            && matches!(&reached, Some(Place::Queue(it)) if is_local(self.after, it));
+        let awaits_alias = self.awaits_alias(state, object);
         let exact = AuthorityProfile::new(object.0, &object.1);
         let has_record = |all: &QueueManager, profile: &AuthorityProfile, entity: &Entity| {
             all.authorities
@@ -354,16 +393,29 @@ impl<'a> InterimAccess<'a> {
             if exists && !remains && exact.iter().any(|it| has_record(state, it, entity)) {
                 after.clone_from(&now);
             }
+            let may_keep = |right: &Authority| {
+                !reads(*right)
+                    || reached
+                        .iter()
+                        .any(|it| self.can_read(self.after, entity, *right, it))
+            };
+            // The deletion of an alias restricts those who have no other name for its target.
+            if hides_queue {
+                after.retain(may_keep);
+            }
             let gain = |right: &Authority| Some((entity.clone(), *right));
             let [earlier, ..] = &trimmed;
+            let new = now.iter().filter(|it| {
+                after_failure::reaches_messages(**it)
+                    && self.is_new_access(state, object, (entity, **it), &before)
+            });
+            let new = Vec::from_iter(new.map(gain));
+            than_both.extend(new.iter().filter(|_| awaits_alias).cloned());
+            than_before.extend(new);
             if self.is_after_failure {
-                if now.iter().any(counts) {
-                    if self.is_new_reader(earlier, state, entity, object) {
-                        than_before.extend(now.iter().filter(|it| counts(it)).map(gain));
-                    }
-                    than_after |=
-                        (exists || object.0 != AuthorityObject::Queue) && !after.iter().any(counts);
-                }
+                than_after |= (exists || gets_more || object.0 != AuthorityObject::Queue)
+                    && now.iter().any(counts)
+                    && !after.iter().any(counts);
                 lost.extend(
                     before
                         .intersection(&after)
@@ -372,10 +424,6 @@ impl<'a> InterimAccess<'a> {
                 );
             } else {
                 than_before.extend(now.difference(&before).map(gain));
-                for source in sources.into_iter().flatten() {
-                    let on_source = allowed(self.before, entity, &(object.0, source.to_string()));
-                    than_before.extend(now.difference(&on_source).map(gain));
-                }
                 than_after |= !now.is_subset(&after);
             }
             // A record that closes a queue is needed until that is deleted.
@@ -387,8 +435,10 @@ impl<'a> InterimAccess<'a> {
             {
                 after.clear();
             }
-            if (exists && !existed) || sources.is_some() {
+            if exists && !existed {
                 before.retain(|it| !counts(it));
+            } else if gets_more {
+                before.retain(|it| after.contains(it) || may_keep(it));
             }
             than_both.extend(
                 now.difference(&after)
@@ -401,6 +451,18 @@ impl<'a> InterimAccess<'a> {
         self.objects.than_both.set(&subject, than_both, step);
         self.objects.than_before.set(&subject, than_before, step);
         self.objects.set_unrestricted(subject, than_after);
+    }
+
+    /// Whether a local queue has the name of a later alias, whose readers are meant to get other messages.
+    fn awaits_alias(&self, state: &QueueManager, object: &ObjectName) -> bool {
+        let (Some(Queue::Local(local)), Some(Queue::Alias(alias))) =
+            (queue(state, object), queue(self.after, object))
+        else {
+            return false;
+        };
+        !self.planned_moves.iter().any(|(source, target)| {
+            *source == local.base.name && alias.target.as_ref() == Some(target)
+        })
     }
 }
 
@@ -451,47 +513,6 @@ pub fn opens_anything(before: &QueueManager, after: &QueueManager) -> bool {
             .is_err()
 }
 
-/// The queues to which a definition sends messages in `state`, but did not `before`.
-pub(crate) fn new_destinations(
-    before: &QueueManager,
-    state: &QueueManager,
-    key: &DefinitionKey,
-) -> Vec<QueueName> {
-    let destinations = |objects: &QueueManager| {
-        let settings = match key {
-            DefinitionKey::QueueManager => objects.attributes.settings(),
-            DefinitionKey::Object(ObjectClass::Queue, name) => {
-                objects.queues.get(&QueueName::new(name).ok()?)?.settings()
-            }
-            DefinitionKey::Object(ObjectClass::Kept(kind @ KeptKind::Subscription), name) => {
-                objects
-                    .kept
-                    .get(&KeptName::new(*kind, name).ok()?)?
-                    .settings()
-            }
-            DefinitionKey::Object(..)
-            | DefinitionKey::ChannelRules(_)
-            | DefinitionKey::Authorities(_) => return None,
-        };
-        let text =
-            |keyword| Some(settings.get(keyword)?.as_str()?.trim()).filter(|it| !it.is_empty());
-        // Without a transmission queue, the other queue manager may be a member with the same definitions.
-        let may_be_member =
-            objects.attributes.uniform_cluster().is_some() && text("XMITQ").is_none();
-        let manager = text("RQMNAME").or_else(|| text("DESTQMGR"));
-        let is_local =
-            may_be_member || manager.is_none_or(|it| it == objects.attributes.name.as_str());
-        Some(DESTINATIONS.map(|it| {
-            QueueName::new(text(it)?)
-                .ok()
-                .filter(|_| is_local || !matches!(it, "DEST" | "RNAME"))
-        }))
-    };
-    let [old, new] = [before, state].map(|it| destinations(it).unwrap_or_default());
-    let changed = new.into_iter().zip(old).filter(|(new, old)| new != old);
-    changed.filter_map(|(new, _)| new).collect()
-}
-
 /// A name that a profile covers. It stands for dynamic queues and for objects of other queue managers.
 fn example(profile: &AuthorityProfile) -> ObjectName {
     (profile.object(), profile.as_str().to_owned())
@@ -515,7 +536,7 @@ fn is_retargeted(other: &QueueManager, state: &QueueManager, object: &ObjectName
     else {
         return false;
     };
-    !matches!(other, Queue::Alias(other) if other.target == alias.target)
+    !matches!(other, Queue::Alias(other) if other.target == alias.target && other.target_type == alias.target_type)
 }
 
 fn allowed(

@@ -52,6 +52,7 @@ mod replica_display;
 mod report;
 mod restrictions;
 mod risks;
+mod routes;
 mod runtime_display;
 mod script;
 mod script_failures;

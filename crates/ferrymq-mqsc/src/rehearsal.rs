@@ -194,26 +194,19 @@ impl Rehearsal {
         }
     }
 
-    /// Applies a command as if no other definition were in its way.
-    pub(crate) fn force(&mut self, mut action: Action) {
+    /// As [`Self::make_true`], but also replaces a mapping record, or a queue or channel of another type.
+    pub(crate) fn force(&mut self, mut statement: Statement) {
         let unchanged = self.clone();
-        if let Action::SetChannelRule {
+        if let Statement::SetChannelRule {
             rule_type,
             change: change @ RuleChange::Add,
             ..
-        } = &mut action
+        } = &mut statement
             && rule_type.is_map()
         {
             *change = RuleChange::Replace;
         }
-        if let Action::Define {
-            kind,
-            name,
-            replace,
-            ..
-        } = &mut action
-        {
-            *replace = true;
+        if let Statement::Define { kind, name, .. } = &statement {
             if let Some(name) = QueueName::new(name).ok().filter(|_| kind.is_queue()) {
                 self.change(|it| drop(it.queues.remove(&name)));
             }
@@ -221,7 +214,7 @@ impl Rehearsal {
                 self.change(|it| drop(it.channels.remove(&name)));
             }
         }
-        if self.apply(action).is_err() {
+        if self.make_true(&statement).is_err() {
             *self = unchanged;
         }
     }

@@ -17,6 +17,7 @@ use crate::admission::{CHANNEL_IDENTITY, CHANNEL_LIMITS};
 use crate::lex::{Clause, lex};
 use crate::script_guard::not_run;
 use crate::{Answer, Rehearsal, Statement, parse};
+pub(crate) use removals::removes;
 
 /// Besides those of channels. A record that grants can also override a wider one.
 const KEYWORDS: &[&str] = &[
@@ -35,7 +36,7 @@ const UNKNOWN: [ReasonCode; 3] = [
 pub struct Restrictions {
     before: Rehearsal,
     commands: Vec<String>,
-    moves: Vec<String>,
+    earlier: Vec<String>,
     summary: OnceLock<Summary>,
 }
 
@@ -98,16 +99,16 @@ impl Restrictions {
     /// `commands` includes those that fail.
     #[must_use]
     pub fn new(before: &QueueManager, commands: &[String]) -> Self {
-        Self::after_moves(before, commands, &[])
+        Self::after(before, commands, &[])
     }
 
-    /// For the rest of a script, whose earlier part had these `MOVE` commands.
+    /// For the rest of a script, whose earlier part had these moves and changes of authority records.
     #[must_use]
-    pub fn after_moves(before: &QueueManager, commands: &[String], moves: &[String]) -> Self {
+    pub fn after(before: &QueueManager, commands: &[String], earlier: &[String]) -> Self {
         Self {
             before: Rehearsal::of(before),
             commands: commands.to_vec(),
-            moves: moves.to_vec(),
+            earlier: earlier.to_vec(),
             summary: OnceLock::new(),
         }
     }
@@ -255,9 +256,12 @@ impl Restrictions {
     fn summary(&self) -> &Summary {
         self.summary.get_or_init(|| {
             let mut summary = Summary::default();
-            for (position, command) in self.commands.iter().chain(&self.moves).enumerate() {
+            for (position, command) in self.commands.iter().chain(&self.earlier).enumerate() {
                 summary.add(position, command);
             }
+            summary
+                .actions
+                .retain(|(position, _)| *position < self.commands.len());
             summary
         })
     }

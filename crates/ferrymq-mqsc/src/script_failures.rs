@@ -1,27 +1,31 @@
 //! Finds the commands that a running script must leave out after a failure. All others still run, because they may complete earlier ones,
 //! such as the `DEFINE SUB` after a `DELETE SUB` (ADR 31).
 
+mod trial;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_objects::{Action, DefinitionKey, ObjectClass, Queue, QueueManager};
-use ferrymq_types::{ChannelName, ReasonCode, mqrccf};
+use ferrymq_types::{ChannelName, QueueName, ReasonCode, mqrccf};
 
-use crate::interim_access::{aliases_of, new_destinations};
 use crate::restrictions::object_stays;
+use crate::routes::Place;
 use crate::script_guard::not_run;
 use crate::{Answer, InterimAccess, Rehearsal, Restrictions, Statement, parse};
+use trial::Trial;
 
 /// The failed commands of a script, and the commands that depend on them, by position.
 #[derive(Debug)]
 pub struct ScriptFailures {
     restrictions: Restrictions,
     stopped: BTreeSet<ChannelName>,
-    /// The failed commands, and the removals of records that are withheld after a failed deletion.
+    /// The failed commands, and the removals of records that are withheld after a failed deletion. A failed `MOVE` counts as run, because it may have begun.
     failed: BTreeSet<usize>,
     /// The commands that restrict access, and have failed or are going to.
     missed: BTreeSet<usize>,
     withheld: BTreeMap<usize, Answer>,
     needs_update: bool,
+    is_too_late: bool,
 }
 
 impl ScriptFailures {
@@ -35,6 +39,7 @@ impl ScriptFailures {
             missed: BTreeSet::new(),
             withheld: BTreeMap::new(),
             needs_update: false,
+            is_too_late: false,
         }
     }
 
@@ -45,26 +50,25 @@ impl ScriptFailures {
             return false;
         };
         let is_missed = self.restrictions.is_missed(objects, command, reason);
-        let action = parse(command).ok().and_then(|it| it.action());
-        // A valid REPLACE may restrict a channel through the attributes that it does not name.
-        let replaces_channel = action.clone().is_some_and(|it| {
-            matches!(it, Action::Define { kind, replace: true, .. } if kind.is_channel())
-                && Rehearsal::of(objects).apply(it).is_ok()
-        });
-        self.needs_update |= (is_missed || replaces_channel) && self.missed.insert(position);
-        // An earlier update has assumed that a MOVE finds its target empty.
-        self.needs_update |=
-            !self.missed.is_empty() && matches!(parse(command), Ok(Statement::MoveQueue { .. }));
-        if self.failed.insert(position)
-            && let Some(deletion @ (Action::Delete { .. } | Action::DeleteAlone { .. })) = action
-            && let Some(object) = deletion.key()
+        let Some(action) = parse(command).ok().and_then(|it| it.action()) else {
+            return is_missed;
+        };
+        if !self.failed.insert(position) {
+            return is_missed;
+        }
+        let is_valid = Rehearsal::of(objects).apply(action.clone()).is_ok();
+        let restricts = is_missed || (is_valid && changes_channel_or_alias(objects, &action));
+        self.missed.extend(restricts.then_some(position));
+        // An earlier update has assumed that each valid command runs.
+        self.needs_update |= restricts || (is_valid && !self.missed.is_empty());
+        if matches!(action, Action::Delete { .. } | Action::DeleteAlone { .. })
+            && let Some(object) = action.key()
             && object_stays(reason)
         {
             let removals = self.restrictions.withheld(command, reason);
             self.failed.extend(removals.keys());
             self.withheld.extend(removals);
             self.foresee_redefinitions(objects, position, &object);
-            // An earlier update has assumed that the object goes.
             self.needs_update |= !self.missed.is_empty();
         }
         is_missed
@@ -83,7 +87,8 @@ impl ScriptFailures {
                 && action.key().as_ref() == Some(object)
                 && let Err(error) = state.apply(action.clone())
                 && let Some(command) = script.commands().get(*position)
-                && script.is_missed(state.queue_manager(), command, error.reason())
+                && (self.missed.contains(&deletion)
+                    || script.is_missed(state.queue_manager(), command, error.reason()))
             {
                 self.missed.insert(*position);
             }
@@ -94,6 +99,18 @@ impl ScriptFailures {
     #[must_use]
     pub const fn withheld(&self) -> &BTreeMap<usize, Answer> {
         &self.withheld
+    }
+
+    /// Whether the last update would have withheld a command that had already run.
+    #[must_use]
+    pub const fn is_too_late(&self) -> bool {
+        self.is_too_late
+    }
+
+    /// The position from which `remaining` commands are left.
+    #[must_use]
+    pub fn position_of_rest(&self, remaining: usize) -> usize {
+        self.restrictions.commands().len().saturating_sub(remaining)
     }
 
     /// Withholds the commands from `next` on that would leave access which neither existed before the script, nor would with its restrictions.
@@ -107,20 +124,32 @@ impl ScriptFailures {
         let mut script = BTreeMap::from_iter(
             commands.filter_map(|(position, it)| Some((position, parse(it).ok()?))),
         );
-        let mut intended = self.restrictions.before().clone();
-        for (position, action) in self.restrictions.actions() {
-            if self.missed.contains(position) {
-                intended.force(action.clone());
-            } else if !self.failed.contains(position) {
-                drop(intended.apply(action.clone()));
-            }
+        script.retain(|it, _| self.missed.contains(it) || !self.failed.contains(it));
+        let (before, mut last) = (
+            self.restrictions.before(),
+            self.restrictions.before().clone(),
+        );
+        for (position, statement) in &script {
+            trial::apply(&mut last, statement, self.missed.contains(position));
         }
+        let access = InterimAccess::after_failure(before.queue_manager(), last.queue_manager());
+        let intended = Trial::run(before, access, &script, &self.missed);
         // A withheld command may also have been a restriction.
         loop {
             script.retain(|it, _| !(self.failed.contains(it) || self.withheld.contains_key(it)));
-            let mut found = self
-                .unsafe_commands(&script, intended.queue_manager())
-                .split_off(&next);
+            let mut past = self.unsafe_commands(&script, &intended);
+            let mut found = past.split_off(&next);
+            self.is_too_late = !past.is_empty();
+            // A MOVE may be unsafe only because of the messages from an earlier one, so the next round judges it.
+            let mut targets = BTreeSet::new();
+            found.retain(|position, _| {
+                let Some(Statement::MoveQueue { from, to, .. }) = script.get(position) else {
+                    return true;
+                };
+                let is_first = !targets.contains(from);
+                targets.insert(to);
+                is_first
+            });
             found.extend(premature_deletions(&script, &found).split_off(&next));
             if found.is_empty() {
                 return;
@@ -135,51 +164,38 @@ impl ScriptFailures {
         }
     }
 
-    /// Rehearses `script`, and returns the commands that make its last state unsafe, with the causes.
+    /// Rehearses `script`, and returns the commands that make it less safe than the `intended` run, with the causes.
     fn unsafe_commands(
         &self,
         script: &BTreeMap<usize, Statement>,
-        intended: &QueueManager,
+        intended: &Trial<'_>,
     ) -> BTreeMap<usize, String> {
-        let (before, mut state) = (
-            self.restrictions.before().queue_manager(),
-            self.restrictions.before().clone(),
+        let before = self.restrictions.before();
+        let Trial {
+            last,
+            access,
+            routes,
+            mut interim,
+        } = Trial::run(
+            before,
+            intended.access.for_next_run(),
+            script,
+            &BTreeSet::new(),
         );
-        let (mut access, mut routes) = (InterimAccess::after_failure(before, intended), Vec::new());
-        for (position, statement) in script {
-            let (previous, action) = (state.clone(), statement.action());
-            let mut changed =
-                Vec::from_iter(action.and_then(|it| it.key().filter(|_| state.apply(it).is_ok())));
-            if let Statement::MoveQueue { from, to, add } = statement {
-                access.note_move(from.clone(), to.clone());
-                // The target keeps its own messages.
-                if *add && before.queues.contains_key(to) {
-                    access.note_move(to.clone(), to.clone());
-                }
-                changed.extend(
-                    aliases_of(state.queue_manager(), to)
-                        .map(|it| DefinitionKey::object(ObjectClass::Queue, it.as_str())),
-                );
-            }
-            access.follow(*position, state.queue_manager(), changed.as_slice());
-            let targets = changed.iter().flat_map(|it| {
-                new_destinations(previous.queue_manager(), state.queue_manager(), it)
-            });
-            routes.extend(targets.map(|it| (*position, it)));
-        }
-        let last = state.queue_manager();
-        let mut exposures = Vec::from_iter(access.exposures());
-        // The authorities on these names were meant for an alias, or for a new queue.
+        // The check before the run has dealt with the others, for example by making their stage one plan.
+        interim.retain(|it, _| !intended.interim.contains_key(it));
+        let interim = interim.into_iter().map(|((cause, _), text)| (cause, text));
+        let mut exposures = Vec::from_iter(interim.chain(access.exposures_since(0)));
+        let [before, last, intended] =
+            [before, &last, &intended.last].map(Rehearsal::queue_manager);
+        // The authorities on these names were meant for a new object.
         for (name, queue) in last.queues.iter() {
             let is_same = |all: &QueueManager| {
                 all.queues
                     .get(name)
                     .is_some_and(|it| it.base().id == queue.base().id)
             };
-            let is_to_be_alias = matches!(intended.queues.get(name), Some(Queue::Alias(_)));
-            if !matches!(queue, Queue::Alias(_))
-                && (is_to_be_alias || (is_same(before) && !is_same(intended)))
-            {
+            if !matches!(queue, Queue::Alias(_)) && is_same(before) && !is_same(intended) {
                 exposures.extend(access.new_readers(name));
             }
         }
@@ -202,7 +218,16 @@ impl ScriptFailures {
                 );
             }
         }
+        let stale = stale_aliases(last, intended);
         for (position, statement) in script {
+            if let Statement::MoveQueue { from, to, .. } = statement
+                && let Some(alias) = stale.get(&[from, to].map(|it| Some(Place::Queue(it.clone()))))
+            {
+                found.insert(
+                    *position,
+                    format!("the alias {alias} would not follow its messages"),
+                );
+            }
             if let Statement::StartChannel { name, .. } = statement
                 && self.stopped.contains(name)
                 && access.is_unrestricted(last, name)
@@ -215,6 +240,37 @@ impl ScriptFailures {
         }
         found
     }
+}
+
+/// Whether `action` changes or deletes a channel or an alias. That can restrict access without a keyword for it.
+fn changes_channel_or_alias(objects: &QueueManager, action: &Action) -> bool {
+    let Some(DefinitionKey::Object(class, name)) = action.key() else {
+        return false;
+    };
+    let is_alias = || {
+        QueueName::new(&name)
+            .is_ok_and(|it| matches!(objects.queues.get(&it), Some(Queue::Alias(_))))
+    };
+    action.overwrites()
+        && (class == ObjectClass::Channel || (class == ObjectClass::Queue && is_alias()))
+}
+
+/// The aliases that lack their intended target, by what they reach in each state.
+fn stale_aliases<'a>(
+    last: &'a QueueManager,
+    intended: &QueueManager,
+) -> BTreeMap<[Option<Place>; 2], &'a QueueName> {
+    let aliases = last
+        .queues
+        .iter()
+        .filter(|(_, it)| matches!(it, Queue::Alias(_)));
+    let places = aliases.map(|(name, _)| {
+        (
+            [last, intended].map(|it| Place::read_through(it, name)),
+            name,
+        )
+    });
+    places.filter(|([old, new], _)| old != new).collect()
 }
 
 /// The deletions of objects that a `withheld` definition may replace.

@@ -257,3 +257,25 @@ fn an_import_does_not_purge_the_source_of_a_withheld_move() {
         assert_has(&out, expected);
     }
 }
+
+#[test]
+fn regression_an_import_moves_nothing_behind_an_alias_whose_revocation_has_failed() {
+    let script = r#"
+        record="AUTHREC PROFILE(IN) OBJTYPE(QUEUE) GROUP('g')"
+        echo "ALTER QMGR AUTHREC(ENABLED); DEFINE QLOCAL(HELD); DEFINE QLOCAL(OUT); DEFINE QALIAS(IN) TARGET(OUT); SET $record AUTHADD(GET)" >start.mqsc; serve
+        ferrymq put HELD kept
+        printf '%s\n' 'MOVE QLOCAL(HELD) TOQLOCAL(OUT)' "DELETE $record" >late
+        ferrymq config import --from ibm late && exit 1
+        # Their report fills the pipe.
+        { yes 'DEFINE QLOCAL(A) MAXDEPTH(X)' | head -5000; tac late; } >long
+        ferrymq config import --from ibm long | { read; ferrymq mqsc -q -e "SET $record AUTHADD(INQ)"; tail -3; }
+        ferrymq get HELD
+    "#;
+    let out = shell::run(&Home::new(), &format!("{NODE}{script}"));
+    assert_eq!(
+        out.matches("GROUP(g) has GET on QUEUE(IN)").count(),
+        2,
+        "{out}"
+    );
+    assert_has(&out, "kept");
+}

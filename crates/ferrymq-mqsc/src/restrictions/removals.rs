@@ -128,7 +128,8 @@ fn opening(
     Vec::from_iter(withheld)
 }
 
-const fn removes(action: &Action) -> bool {
+/// Whether it removes authority or CHLAUTH records.
+pub(crate) const fn removes(action: &Action) -> bool {
     matches!(
         action,
         Action::ChangeAuthorities {

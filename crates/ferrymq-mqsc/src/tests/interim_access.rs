@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use ferrymq_authority::{Applicant, Identity, User, admit, check_user, records_decide, rights};
 use ferrymq_objects::{Authority, AuthorityObject, DefinitionKey, QueueManager};
+use ferrymq_types::QueueName;
 use proptest::prelude::Rng as _;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 
@@ -53,7 +54,7 @@ pub(super) fn run(
 }
 
 /// Who can get from which local queue.
-pub(super) fn reachable(objects: &QueueManager) -> BTreeSet<String> {
+pub(super) fn reachable(objects: &QueueManager) -> BTreeSet<(String, QueueName)> {
     let mut found = BTreeSet::new();
     for (name, channel) in objects
         .channels
@@ -84,13 +85,19 @@ pub(super) fn reachable(objects: &QueueManager) -> BTreeSet<String> {
                 name: user.to_owned(),
                 ..User::default()
             };
-            for queue in ["PAY.EU", "pay-slips", "IN"] {
+            for queue in objects
+                .queues
+                .keys()
+                .filter(|it| !it.as_str().starts_with("SYSTEM."))
+            {
                 let may_get = !records_decide(objects)
-                    || rights(objects, &user, AuthorityObject::Queue, queue)
+                    || rights(objects, &user, AuthorityObject::Queue, queue.as_str())
                         .contains(&Authority::Get);
-                if may_get && check_user(objects, name.as_str(), &user.name, false).is_ok() {
-                    let (local, _) = objects.resolve_for_input(&queue.parse().unwrap()).unwrap();
-                    found.insert(format!("{address} {}", local.base.name));
+                if may_get
+                    && check_user(objects, name.as_str(), &user.name, false).is_ok()
+                    && let Ok((local, _)) = objects.resolve_for_input(queue)
+                {
+                    found.insert((address.to_owned(), local.base.name.clone()));
                 }
             }
         }

@@ -27,6 +27,7 @@ mod replicas;
 mod reporting;
 mod round_trip;
 mod script_failures;
+mod script_messages;
 mod scripts;
 mod shapes;
 mod topics;

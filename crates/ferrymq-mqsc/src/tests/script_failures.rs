@@ -52,10 +52,7 @@ fn whichever_commands_fail_the_others_give_only_the_access_from_before_or_after(
             (before.clone(), before.clone(), Vec::new());
         for command in script {
             let is_valid = !run(&mut intended, command).is_empty();
-            if is_valid
-                && !command.starts_with("DELETE CHANNEL")
-                && random.next_u32().is_multiple_of(3)
-            {
+            if is_valid && random.next_u32().is_multiple_of(3) {
                 marked.push(format!("!{command}"));
             } else {
                 run(&mut unguarded, command);
@@ -104,7 +101,7 @@ fn regression_only_commands_that_depend_on_a_failed_restriction_are_withheld() {
         "!SET AUTHREC PROFILE(NEW) # AUTHADD(NONE);-DEFINE QLOCAL(NEW);-DELETE SUB(S);-DEFINE SUB(T) TOPICSTR('s') DEST(NEW);DELETE CHANNEL(A)",
         "!SET AUTHREC PROFILE(NEW) # AUTHADD(NONE);-DEFINE QLOCAL(NEW);DELETE SUB(S);DELETE QLOCAL(PAY.EU) PURGE;DEFINE QLOCAL(PAY.EU)",
         "!SET AUTHREC PROFILE(NEW) # AUTHADD(NONE);-DEFINE QLOCAL(NEW);-DELETE QLOCAL(PAY.EU) PURGE;-SET AUTHREC PROFILE('PAY.*') OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET)",
-        "!SET AUTHREC PROFILE(PAY.EU) # AUTHADD(NONE);-MOVE QLOCAL('pay-slips') TOQLOCAL(PAY.EU);DEFINE QLOCAL(NEW);-START CHANNEL(A)",
+        "!SET AUTHREC PROFILE('pay-slips') # AUTHADD(NONE);-MOVE QLOCAL(PAY.EU) TOQLOCAL('pay-slips');DEFINE QLOCAL(NEW);-START CHANNEL(A)",
         "!SET AUTHREC PROFILE(NONE) # AUTHADD(NONE);DEFINE CHANNEL(B) CHLTYPE(SVRCONN)",
     ].map(|it| (open, it)));
 }
@@ -149,9 +146,11 @@ fn regression_a_failed_alias_or_channel_keeps_out_new_readers_and_nothing_else()
 fn regression_after_a_failed_channel_restriction_an_alias_may_only_follow_its_messages() {
     let earlier = "SET AUTHREC PROFILE('I*') # AUTHADD(GET);DEFINE QLOCAL(Q);DEFINE QLOCAL(I2);DEFINE CHANNEL(R) CHLTYPE(RCVR)";
     for script in [
-        "DELETE QALIAS(IN);MOVE QLOCAL(PAY.EU) TOQLOCAL(Q);DEFINE QALIAS(IN) TARGET(Q)",
-        "ALTER QALIAS(IN) TARGET(Q);MOVE QLOCAL(PAY.EU) TOQLOCAL(Q)",
-        "MOVE QLOCAL(PAY.EU) TOQLOCAL(Q) TYPE(ADD);-ALTER QALIAS(IN) TARGET(Q)",
+        "DEFINE QLOCAL(N);DELETE QALIAS(IN);MOVE QLOCAL(PAY.EU) TOQLOCAL(N);DEFINE QALIAS(IN) TARGET(N)",
+        "DEFINE QLOCAL(N);ALTER QALIAS(IN) TARGET(N);MOVE QLOCAL(PAY.EU) TOQLOCAL(N)",
+        "-DELETE QALIAS(IN);-MOVE QLOCAL(PAY.EU) TOQLOCAL(Q);-DEFINE QALIAS(IN) TARGET(Q)",
+        "-ALTER QALIAS(IN) TARGET(Q);-MOVE QLOCAL(PAY.EU) TOQLOCAL(Q)",
+        "-MOVE QLOCAL(PAY.EU) TOQLOCAL(Q) TYPE(ADD);-ALTER QALIAS(IN) TARGET(Q)",
         "-ALTER QALIAS(IN) TARGET(Q)",
         "DEFINE QLOCAL(N);MOVE QLOCAL(Q) TOQLOCAL(N);-MOVE QLOCAL(N) TOQLOCAL(I2)",
         "MOVE QLOCAL(I2) TOQLOCAL(Q);-MOVE QLOCAL(Q) TOQLOCAL(I2)",
@@ -226,4 +225,57 @@ fn an_undeleted_topic_keeps_the_record_that_closes_it() {
             &format!("!DELETE TOPIC(T);DELETE {own};DELETE {all}"),
         ),
     ]);
+}
+
+#[test]
+fn regression_a_reader_who_keeps_an_alias_gets_only_its_usual_messages() {
+    let earlier = "SET AUTHREC PROFILE(IN) # AUTHADD(GET);DEFINE QLOCAL(Q);DEFINE SUB(S) TOPICSTR('s') DEST(PAY.EU);\
+        DEFINE TOPIC(T) TOPICSTR('s');DEFINE QALIAS(TO) TARGET(Q)";
+    for failure in [
+        "DELETE AUTHREC PROFILE(IN) #",
+        "DELETE QALIAS(IN)",
+        "DELETE CHANNEL(A)",
+    ] {
+        for script in [
+            "-MOVE QLOCAL(Q) TOQLOCAL(PAY.EU)",
+            "-DEFINE SUB(NEW) TOPICSTR('t') DEST(IN)",
+            "-ALTER QALIAS(TO) TARGET(T) TARGTYPE(TOPIC)",
+            "DEFINE QLOCAL(N) BOQNAME(Q);-ALTER QLOCAL(Q) BOQNAME(IN)",
+            "-DEFINE DLQRULE(R) DLQACT(FORWARD) FWDQ(PAY.EU)",
+            "ALTER QLOCAL(PAY.EU) USAGE(EXPIRY);-DEFINE REDELIVERY('>') EXPACT(EXPIRYQ) EXPNAME(PAY.EU)",
+            "DELETE SUB(S);DEFINE SUB(RENAMED) TOPICSTR('s') DEST(PAY.EU)",
+            "DEFINE QLOCAL(N);MOVE QLOCAL(PAY.EU) TOQLOCAL(N);DELETE QLOCAL(PAY.EU);DEFINE QLOCAL(PAY.EU);MOVE QLOCAL(N) TOQLOCAL(PAY.EU)",
+            "DEFINE QLOCAL(N);MOVE QLOCAL(Q) TOQLOCAL(N);ALTER QALIAS(TO) TARGET(N);DELETE QLOCAL(Q)",
+        ] {
+            check(&[(earlier, &format!("!{failure};{script}"))]);
+        }
+    }
+    check(&[
+        "!DELETE QALIAS(IN);DEFINE QALIAS(IN) TARGET(PAY.EU);SET AUTHREC PROFILE(IN) # AUTHADD(GET);MOVE QLOCAL(Q) TOQLOCAL(PAY.EU)",
+        "!DELETE AUTHREC PROFILE(IN) #;-MOVE QLOCAL(Q) TOQLOCAL(PAY.EU);DELETE QALIAS(IN)",
+        "!DELETE QALIAS(IN);DEFINE QALIAS(NEXT) TARGET(PAY.EU);SET AUTHREC PROFILE(NEXT) # AUTHADD(GET);MOVE QLOCAL(Q) TOQLOCAL(PAY.EU)",
+        "!DELETE CHANNEL(A);DEFINE CHANNEL(A) CHLTYPE(SVRCONN);MOVE QLOCAL(Q) TOQLOCAL(PAY.EU)",
+    ].map(|it| (earlier, it)));
+}
+
+#[test]
+fn regression_a_transmission_queue_gets_other_messages_only_after_its_restrictions() {
+    for kind in ["SDR", "SVR"] {
+        let channel = format!("CHANNEL(OUT) CHLTYPE({kind})");
+        let earlier = format!(
+            "DEFINE QLOCAL(X) USAGE(XMITQ);DEFINE QLOCAL(Y) USAGE(XMITQ);DEFINE {channel} CONNAME('a') XMITQ(X)"
+        );
+        for script in [
+            format!("!ALTER {channel} SSLPEER('CN=a');-MOVE QLOCAL(Y) TOQLOCAL(X)"),
+            format!("!ALTER {channel} SSLPEER('CN=a');-ALTER {channel} XMITQ(Y);MOVE QLOCAL(X) TOQLOCAL(PAY.EU)"),
+            format!("!ALTER {channel} HBINT(1);MOVE QLOCAL(Y) TOQLOCAL(X)"),
+            "!DELETE CHANNEL(OUT);-MOVE QLOCAL(Y) TOQLOCAL(X);SET AUTHREC PROFILE(IN) # AUTHADD(GET)".to_owned(),
+        ] {
+            check(&[(&earlier, &script)]);
+        }
+    }
+    check(&[(
+        "DEFINE CHANNEL(TO.QM) CHLTYPE(CLUSRCVR) CLUSTER(C) CONNAME('a');SET AUTHREC PROFILE('SYSTEM.**') # AUTHADD(GET)",
+        "!DELETE AUTHREC PROFILE('SYSTEM.**') #;DELETE QLOCAL(PAY.EU);DEFINE QLOCAL(PAY.EU);-ALTER QALIAS(IN) TARGET(ELSEWHERE)",
+    )]);
 }

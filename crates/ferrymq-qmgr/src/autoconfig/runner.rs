@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_engine::Failure;
-use ferrymq_mqsc::{ScriptGuard, Statement, is_interruption, parse};
+use ferrymq_mqsc::{ScriptFailures, ScriptGuard, Statement, is_interruption, parse};
 use ferrymq_types::{QueueManagerName, ReasonCode, mqrccf};
 use serde::{Deserialize, Serialize};
 use tracing::{error, warn};
@@ -135,8 +135,9 @@ pub(crate) struct Runner<'a> {
     progress: Progress,
     unfinished: Unfinished,
     is_resumed: bool,
-    /// The `MOVE` commands before the next stage.
-    past_moves: Vec<String>,
+    /// For [`History::earlier`].
+    earlier: Vec<String>,
+    failures: Option<Box<ScriptFailures>>,
 }
 
 impl<'a> Runner<'a> {
@@ -169,7 +170,8 @@ impl<'a> Runner<'a> {
             progress,
             unfinished: Unfinished::load(host, scripts, name)?,
             is_resumed,
-            past_moves: Vec::new(),
+            earlier: Vec::new(),
+            failures: None,
         })
     }
 
@@ -303,8 +305,10 @@ impl<'a> Runner<'a> {
         while let Some(first) = self.commands.get_mut(self.progress.next) {
             let start = self.progress.next;
             for (position, command) in self.written.iter().enumerate().take(start).skip(noted) {
-                if let Ok(Statement::MoveQueue { .. }) = parse(command) {
-                    self.past_moves.push(command.clone());
+                if let Ok(Statement::MoveQueue { .. } | Statement::ChangeAuthorities { .. }) =
+                    parse(command)
+                {
+                    self.earlier.push(command.clone());
                 }
                 match self.progress.refusals.get(&position) {
                     Some(it) => guard.note(command, it.reason(), &it.lines),
@@ -389,7 +393,7 @@ impl<'a> Runner<'a> {
         let (mut repeats, mut has_warned) = (0..REPEATS_MAX, false);
         let history = History {
             replaced: replaced.to_vec(),
-            moves: self.past_moves.clone(),
+            earlier: self.earlier.clone(),
             stopped: Vec::from_iter(self.progress.stopped.clone()),
         };
         loop {
@@ -397,7 +401,16 @@ impl<'a> Runner<'a> {
                 .commands
                 .get_mut(self.progress.next..)
                 .unwrap_or_default();
-            let cause = match run_where_active(self.server, name, rest, rules, &history).await {
+            let cause = match run_where_active(
+                self.server,
+                name,
+                rest,
+                rules,
+                &history,
+                &mut self.failures,
+            )
+            .await
+            {
                 Err(cause) if host.is_configured(name) => cause,
                 // In a new cluster, the restriction is accepted once all nodes run at the same time.
                 Ok(stage)
@@ -481,6 +494,7 @@ impl<'a> Runner<'a> {
                     std::slice::from_mut(command),
                     self.rules,
                     &History::default(),
+                    &mut None,
                 )
                 .await
                 {
@@ -503,10 +517,15 @@ async fn run_where_active(
     commands: &mut [String],
     rules: Rules,
     history: &History,
+    failures: &mut Option<Box<ScriptFailures>>,
 ) -> Result<StageResult, Failure> {
     if let Some(local) = server.queue_managers().local(name) {
-        return Box::pin(run_stage(server, &local, commands, rules, history)).await;
+        return Box::pin(run_stage(
+            server, &local, commands, rules, history, failures,
+        ))
+        .await;
     }
+    *failures = None;
     if server.host().is_replicated(name) {
         spare_all_queues(name, commands);
     }

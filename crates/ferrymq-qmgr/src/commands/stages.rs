@@ -10,7 +10,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_engine::Failure;
-use ferrymq_mqsc::{Answer, Statement, is_interruption, parse, runs_alone, without_secrets};
+use ferrymq_mqsc::{
+    Answer, ScriptFailures, Statement, is_interruption, parse, runs_alone, without_secrets,
+};
 use ferrymq_objects::{DeleteKind, KeptKind, KeptName, ObjectClass, ObjectKind, RETAINED_QUEUE};
 use ferrymq_types::{QueueName, ReasonCode, mqrccf};
 use futures::FutureExt as _;
@@ -66,9 +68,9 @@ pub(crate) struct History {
     /// For a rehearsal, the definitions of an unfinished run of other scripts.
     #[prost(string, repeated, tag = "1")]
     pub(crate) replaced: Vec<String>,
-    /// The `MOVE` commands of earlier stages.
+    /// The moves and changes of authority records in earlier stages.
     #[prost(string, repeated, tag = "2")]
-    pub(crate) moves: Vec<String>,
+    pub(crate) earlier: Vec<String>,
     /// The channels that earlier stages have stopped.
     #[prost(string, repeated, tag = "3")]
     pub(crate) stopped: Vec<String>,
@@ -150,14 +152,22 @@ impl RunStage {
     ) -> Result<StageResult, Failure> {
         let owner = server.clone();
         let stage = async move {
-            run_stage(&owner, &local, &self.commands, self.rules, &self.history).await
+            run_stage(
+                &owner,
+                &local,
+                &self.commands,
+                self.rules,
+                &self.history,
+                &mut None,
+            )
+            .await
         };
         let task = server.host().tasks().spawn(stage);
         task.await.map_err(|_| unexpected())?
     }
 }
 
-/// Runs the first stage of `commands`.
+/// Runs the first stage of `commands`. `carried` links the stages that run on one node without interruption, so that they compare access with the same start.
 ///
 /// # Errors
 /// The stage was interrupted, and may or may not have taken effect.
@@ -167,6 +177,7 @@ pub(crate) async fn run_stage(
     commands: &[String],
     rules: Rules,
     history: &History,
+    carried: &mut Option<Box<ScriptFailures>>,
 ) -> Result<StageResult, Failure> {
     // A stage whose caller has left may still be running.
     let _turn = server.script_turn(local.handle.name()).await;
@@ -182,7 +193,7 @@ pub(crate) async fn run_stage(
             .boxed()
             .await;
     }
-    let mut failures = StageFailures::new(local, commands, rules, history);
+    let mut failures = StageFailures::new(local, commands, rules, history, carried.take());
     let (length, mut refusals) = executor.run_stage(commands, &mut failures).boxed().await?;
     if let Some((_, it)) = refusals.iter().find(|(_, it)| is_interruption(it.reason)) {
         return Err(it.reason.into());
@@ -195,10 +206,12 @@ pub(crate) async fn run_stage(
     let refusals = refusals
         .into_iter()
         .map(|(position, it)| (number(position), Refusal::new(it.reason, it.lines)));
+    let (missed, failures) = failures.finish();
+    *carried = failures;
     Ok(StageResult {
         length: number(length),
         refusals: refusals.collect(),
-        missed: failures.missed(),
+        missed,
         ..StageResult::default()
     })
 }

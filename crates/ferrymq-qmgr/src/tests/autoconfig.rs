@@ -516,6 +516,101 @@ async fn regression_a_script_completes_what_it_has_begun_although_a_restriction_
 }
 
 #[tokio::test]
+async fn regression_a_grant_for_an_alias_waits_until_the_queue_of_that_name_is_deleted() {
+    let rig =
+        Rig::uniform("ALTER QMGR AUTHREC(ENABLED)\nDEFINE QLOCAL(OLD)\nDEFINE QLOCAL(NEXT)").await;
+    let (before, alias) = (exported(&rig), "DEFINE QALIAS(OLD) TARGET(NEXT)");
+    assert_eq!(
+        run(&rig, &[GRANTS[1], "DELETE QLOCAL(OLD) PURGE", alias]).await,
+        [0, 1, 2]
+    );
+    assert_eq!(exported(&rig), before);
+    let rename = [
+        GRANTS[1],
+        "MOVE QLOCAL(OLD) TOQLOCAL(NEXT)",
+        "DELETE QLOCAL(OLD)",
+        alias,
+    ];
+    assert_eq!(run(&rig, &rename).await, [0; 0]);
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn regression_a_single_copy_does_not_serve_a_queue_with_the_grant_of_its_alias() {
+    let rig = Rig::start().await;
+    assert_eq!(fill(&rig, 0, "PRIVATE").await, 0);
+    let script = [
+        GRANTS[1],
+        "MOVE QLOCAL(PRIVATE) TOQLOCAL(NONE)",
+        "DELETE QLOCAL(PRIVATE)",
+        "DEFINE QALIAS(PRIVATE) TARGET(Q)",
+    ];
+    assert!(
+        failed_start(&rig, &script)
+            .await
+            .contains("DEFINE QALIAS(PRIVATE)")
+    );
+    rig.stop().await;
+}
+
+async fn failed_start(rig: &Rig, script: &[&str]) -> String {
+    let (local, commands) = (
+        member(rig, 0),
+        script.iter().map(ToString::to_string).collect(),
+    );
+    let runner = Runner::new(
+        rig.server(),
+        local.handle.name(),
+        Scripts::EachStart,
+        commands,
+        Rules::default(),
+    );
+    Box::pin(runner.unwrap().run(None))
+        .await
+        .unwrap_err()
+        .to_string()
+}
+
+#[tokio::test]
+async fn regression_a_later_stage_restores_what_an_earlier_one_has_removed() {
+    let rig = Rig::start().await;
+    let partner = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = partner.local_addr().unwrap().port();
+    let sender = format!("DEFINE CHANNEL(OUT) CHLTYPE(SDR) CONNAME('127.0.0.1({port})') XMITQ(X)");
+    let [same, other] =
+        ["s", "t"].map(|it| format!("DEFINE SUB({it}) TOPICSTR('{it}') DEST(Q) DESTQMGR(X)"));
+    assert_eq!(
+        run(
+            &rig,
+            &[
+                "DEFINE QLOCAL(X) USAGE(XMITQ)",
+                &sender,
+                &same,
+                "START CHANNEL(OUT)"
+            ]
+        )
+        .await,
+        [0; 0]
+    );
+    // The running channel cannot be deleted.
+    let (clear, delete) = ("CLEAR QLOCAL(Q)", "DELETE CHANNEL(OUT)");
+    assert_eq!(
+        run(
+            &rig,
+            &["DELETE SUB(S)", clear, delete, &same, clear, &other]
+        )
+        .await,
+        [2, 5]
+    );
+    assert!(
+        failed_start(&rig, &[&other, clear, delete])
+            .await
+            .contains("after commands that depend on it")
+    );
+    rig.stop().await;
+}
+
+#[tokio::test]
 async fn an_alter_may_make_up_for_a_define_that_finds_its_object() {
     let rig = Rig::start().await;
     assert_eq!(

@@ -16,29 +16,37 @@ pub(in crate::commands) struct StageFailures<'a> {
     before: Arc<QueueManager>,
     /// `None` once no further command may run.
     script: Option<Box<ScriptFailures>>,
+    /// The position of the stage in `script`.
+    start: usize,
     missed: Option<String>,
 }
 
 impl<'a> StageFailures<'a> {
+    /// Without the `earlier` failures, it compares with the current definitions.
     pub(super) fn new(
         local: &LocalQueueManager,
         commands: &'a [String],
         rules: Rules,
         history: &History,
+        earlier: Option<Box<ScriptFailures>>,
     ) -> Self {
         let before = local.handle.objects();
         let stopped = before.channels.keys().filter(|it| {
             local.channels.is_stopped(it) && !history.stopped.contains(&it.to_string())
         });
-        let script = ScriptFailures::new(
-            Restrictions::after_moves(&before, commands, &history.moves),
-            stopped.cloned().collect(),
-        );
+        let script = earlier.unwrap_or_else(|| {
+            let restrictions = Restrictions::after(&before, commands, &history.earlier);
+            Box::new(ScriptFailures::new(
+                restrictions,
+                stopped.cloned().collect(),
+            ))
+        });
         Self {
             commands,
             rules,
             before,
-            script: Some(Box::new(script)),
+            start: script.position_of_rest(commands.len()),
+            script: Some(script),
             missed: None,
         }
     }
@@ -49,7 +57,7 @@ impl<'a> StageFailures<'a> {
         {
             self.script = None;
         } else if let Some(script) = self.script.as_mut().filter(|_| !rules.is_strict) {
-            let is_missed = script.note(&self.before, position, reason);
+            let is_missed = script.note(&self.before, self.start.saturating_add(position), reason);
             if is_missed && rules.must_finish {
                 self.missed = command.map(|it| describe_missed(it, refusal));
                 self.script = None;
@@ -61,19 +69,23 @@ impl<'a> StageFailures<'a> {
         self.script.is_none()
     }
 
-    /// Describes the restriction that has ended the stage.
-    pub(super) fn missed(self) -> Option<String> {
-        self.missed
+    /// The description of a restriction that has ended the stage, and the failures for the next stage.
+    pub(super) fn finish(self) -> (Option<String>, Option<Box<ScriptFailures>>) {
+        (self.missed, self.script)
     }
 
     /// The answers to give in place of running commands. The definitions before `next` have taken effect.
     pub(in crate::commands) async fn withheld(&mut self, next: usize) -> BTreeMap<usize, Answer> {
         if let Some(mut script) = self.script.take() {
+            let next = self.start.saturating_add(next);
             let update = tokio::task::spawn_blocking(move || {
                 script.update(next);
                 script
             });
             match update.await {
+                Ok(script) if self.rules.must_finish && script.is_too_late() => {
+                    self.missed = Some("a change or deletion of a channel or alias has failed after commands that depend on it. Correct that failure, which is in the log".to_owned());
+                }
                 Ok(script) => self.script = Some(script),
                 Err(error) => {
                     self.missed = Some(format!(
@@ -82,9 +94,12 @@ impl<'a> StageFailures<'a> {
                 }
             }
         }
-        self.script
-            .as_ref()
-            .map(|it| it.withheld().clone())
-            .unwrap_or_default()
+        let withheld = self
+            .script
+            .iter()
+            .flat_map(|it| it.withheld().range(self.start..));
+        withheld
+            .map(|(position, it)| (position.saturating_sub(self.start), it.clone()))
+            .collect()
     }
 }

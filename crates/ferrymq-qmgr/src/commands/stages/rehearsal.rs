@@ -269,8 +269,9 @@ impl Script {
     fn exposure(&self, name: &QueueManagerName) -> Option<String> {
         let own = |all: &Definitions| all.queue_managers.get(name).cloned();
         let (before, after) = (own(&self.before)?, own(&self.after)?);
+        let moves = Vec::from_iter(self.stages.iter().filter_map(|it| it.moved.clone()));
         let (mut access, mut state) = (
-            InterimAccess::new(&before, &after),
+            InterimAccess::new(&before, &after).with_moves(&moves),
             Definitions::clone(&self.before),
         );
         for stage in self.stages.iter().chain([&self.last]) {

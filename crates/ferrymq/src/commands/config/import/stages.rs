@@ -14,7 +14,12 @@ pub(super) fn atomic_stages(
     script: &[Option<Statement>],
     takes_plans: bool,
 ) -> Result<Vec<Stage>, (usize, String)> {
-    let mut by_stage = InterimAccess::new(before.queue_manager(), after.queue_manager());
+    let moves = Vec::from_iter(script.iter().filter_map(|it| match it {
+        Some(Statement::MoveQueue { from, to, .. }) => Some((from.clone(), to.clone())),
+        _ => None,
+    }));
+    let mut by_stage =
+        InterimAccess::new(before.queue_manager(), after.queue_manager()).with_moves(&moves);
     let (mut state, mut stages) = (before.clone(), Vec::new());
     let commands = Vec::from_iter(
         script

@@ -1,0 +1,69 @@
+//! Rehearses some commands of a script, and records the states that may expose messages.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ferrymq_types::QueueName;
+
+use crate::restrictions::removes;
+use crate::routes::Traffic;
+use crate::{InterimAccess, Rehearsal, Statement, runs_alone};
+
+pub(super) struct Trial<'a> {
+    pub(super) last: Rehearsal,
+    pub(super) access: InterimAccess<'a>,
+    /// The names that each command adds to routes.
+    pub(super) routes: Vec<(usize, QueueName)>,
+    /// The exposures on the way, by the command that causes each and the position at which it is found.
+    pub(super) interim: BTreeMap<(usize, usize), String>,
+}
+
+impl<'a> Trial<'a> {
+    /// The commands at the `forced` positions replace whatever is in their way.
+    pub(super) fn run(
+        before: &Rehearsal,
+        mut access: InterimAccess<'a>,
+        script: &BTreeMap<usize, Statement>,
+        forced: &BTreeSet<usize>,
+    ) -> Self {
+        let (mut last, mut routes, mut interim) = (before.clone(), Vec::new(), BTreeMap::new());
+        let mut commands = script.iter().peekable();
+        while let Some((&position, statement)) = commands.next() {
+            let (previous, action) = (last.clone(), statement.action());
+            apply(&mut last, statement, forced.contains(&position));
+            if let Statement::MoveQueue { from, to, .. } = statement {
+                access.note_move(from.clone(), to.clone());
+            }
+            let (previous, state, key) = (
+                previous.queue_manager(),
+                last.queue_manager(),
+                action.as_ref().and_then(|it| it.key()),
+            );
+            access.follow(position, state, key.as_slice());
+            for traffic in key.iter().flat_map(|it| Traffic::of(previous, state, it)) {
+                let added = &traffic.route(state).names - &traffic.route(previous).names;
+                routes.extend(added.into_iter().map(|it| (position, it)));
+            }
+            let ends_stage =
+                runs_alone(statement) || commands.peek().is_some_and(|(_, it)| runs_alone(it));
+            // The removals of records in a stage are judged together, because refusing one could keep a partner admitted.
+            if ends_stage || !action.as_ref().is_some_and(removes) {
+                let found = access.exposures_since(if ends_stage { 0 } else { position });
+                interim.extend(found.map(|(cause, text)| ((cause, position), text)));
+            }
+        }
+        Self {
+            last,
+            access,
+            routes,
+            interim,
+        }
+    }
+}
+
+pub(super) fn apply(state: &mut Rehearsal, statement: &Statement, is_forced: bool) {
+    if is_forced {
+        state.force(statement.clone());
+    } else if let Some(action) = statement.action() {
+        drop(state.apply(action));
+    }
+}
