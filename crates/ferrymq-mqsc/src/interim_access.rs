@@ -3,6 +3,7 @@
 mod after_failure;
 mod arrivals;
 mod readers;
+mod senders;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,6 +30,7 @@ pub struct InterimAccess<'a> {
     after: &'a QueueManager,
     channels: Differences,
     objects: Differences,
+    senders: Findings,
     arrivals: Arrivals<'a>,
     /// After a failure, those of the whole script as it was intended.
     expected: Option<&'a Arrivals<'a>>,
@@ -103,6 +105,7 @@ impl<'a> InterimAccess<'a> {
             after,
             channels: Differences::default(),
             objects: Differences::default(),
+            senders: Findings::default(),
             arrivals: Arrivals::new(before),
             outlets: Outlets::new([before, after]),
             expected: None,
@@ -207,6 +210,7 @@ impl<'a> InterimAccess<'a> {
         direct
             .map(|(subject, gain, step)| (step, describe_gain(subject, gain)))
             .chain(combined.flatten())
+            .chain(self.sender_exposures(first))
     }
 
     fn concerned(
@@ -325,20 +329,24 @@ impl<'a> InterimAccess<'a> {
         if self.is_after_failure && now.is_some() && after.is_none() {
             before = Admission::without_blocked(self.before, name, state);
         }
-        let [sends_more, loses_queue] = self.compare_sending(state, name);
-        // A sender that is to be deleted with its queue admits nobody, and has no restriction to come.
-        let now = now.filter(|it| it.takes_calls() || after.is_some() || loses_queue);
+        // A sender that is to be deleted admits nobody, and has no restriction to come.
+        let now = now.filter(|it| it.takes_calls() || after.is_some());
         let [than_before, than_after] = [before, after].map(|other| {
             now.as_ref()
                 .is_some_and(|now| !other.is_some_and(|it| now.is_within(&it)))
         });
-        let than_both = (than_before || sends_more) && (than_after || loses_queue);
         let admits = now.is_some_and(|it| it.takes_calls())
             && (!self.is_after_failure || serves_applications(state, name));
-        let (subject, found) = (format!("channel {name}"), &mut self.channels);
+        let subject = format!("channel {name}");
+        self.senders.set(
+            &subject,
+            self.sends_too_much(state, name).then_some(None),
+            step,
+        );
+        let found = &mut self.channels;
         found
             .than_both
-            .set(&subject, than_both.then_some(None), step);
+            .set(&subject, (than_before && than_after).then_some(None), step);
         found
             .than_before
             .set(&subject, (admits && than_before).then_some(None), step);
@@ -414,8 +422,10 @@ impl<'a> InterimAccess<'a> {
             than_before.extend(new);
             if self.is_after_failure {
                 than_after |= (exists || gets_more || object.0 != AuthorityObject::Queue)
-                    && now.iter().any(counts)
-                    && !after.iter().any(counts);
+                    && !after.iter().any(counts)
+                    && now
+                        .iter()
+                        .any(|it| *it == Authority::Connect || !may_keep(it));
                 lost.extend(
                     before
                         .intersection(&after)

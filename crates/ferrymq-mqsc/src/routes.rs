@@ -8,7 +8,7 @@ use ferrymq_objects::{
     DefinitionKey, ExpiryAction, KeptKind, KeptName, KeptObject, ObjectClass, Queue, QueueManager,
     RedeliveryPattern, TargetType, Usage,
 };
-use ferrymq_types::{ObjectName, QueueManagerName, QueueName};
+use ferrymq_types::{ChannelName, ObjectName, QueueManagerName, QueueName};
 
 /// The transmission queues of a cluster are named after the channels of other queue managers.
 const CLUSTER_PREFIX: &str = "SYSTEM.CLUSTER.TRANSMIT.";
@@ -183,6 +183,11 @@ impl Traffic {
         };
         Some((queue, None))
     }
+}
+
+/// The transmission queue of a sender or server channel.
+pub(crate) fn sent_queue(objects: &QueueManager, channel: &ChannelName) -> Option<QueueName> {
+    QueueName::new(objects.channels.get(channel)?.setting("XMITQ")?.as_str()?).ok()
 }
 
 fn backout_queue(queue: &Queue) -> Option<QueueName> {

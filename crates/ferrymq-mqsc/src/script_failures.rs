@@ -1,6 +1,7 @@
 //! Finds the commands that a running script must leave out after a failure. All others still run, because they may complete earlier ones,
 //! such as the `DEFINE SUB` after a `DELETE SUB` (ADR 31).
 
+mod dependents;
 mod trial;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,7 +10,6 @@ use ferrymq_objects::{Action, DefinitionKey, ObjectClass, Queue, QueueManager};
 use ferrymq_types::{ChannelName, QueueName, ReasonCode, mqrccf};
 
 use crate::restrictions::object_stays;
-use crate::routes::Place;
 use crate::script_guard::not_run;
 use crate::{Answer, InterimAccess, Rehearsal, Restrictions, Statement, parse};
 use trial::Trial;
@@ -25,7 +25,8 @@ pub struct ScriptFailures {
     missed: BTreeSet<usize>,
     withheld: BTreeMap<usize, Answer>,
     needs_update: bool,
-    is_too_late: bool,
+    /// The commands before this position have run.
+    next: usize,
 }
 
 impl ScriptFailures {
@@ -39,7 +40,7 @@ impl ScriptFailures {
             missed: BTreeSet::new(),
             withheld: BTreeMap::new(),
             needs_update: false,
-            is_too_late: false,
+            next: 0,
         }
     }
 
@@ -53,7 +54,9 @@ impl ScriptFailures {
         let Some(action) = parse(command).ok().and_then(|it| it.action()) else {
             return is_missed;
         };
-        if !self.failed.insert(position) {
+        let deletes = matches!(action, Action::Delete { .. } | Action::DeleteAlone { .. });
+        // Somebody else may have deleted it, with the same result.
+        if (deletes && !object_stays(reason)) || !self.failed.insert(position) {
             return is_missed;
         }
         let is_valid = Rehearsal::of(objects).apply(action.clone()).is_ok();
@@ -61,11 +64,11 @@ impl ScriptFailures {
         self.missed.extend(restricts.then_some(position));
         // An earlier update has assumed that each valid command runs.
         self.needs_update |= restricts || (is_valid && !self.missed.is_empty());
-        if matches!(action, Action::Delete { .. } | Action::DeleteAlone { .. })
-            && let Some(object) = action.key()
-            && object_stays(reason)
-        {
-            let removals = self.restrictions.withheld(command, reason);
+        if let Some(object) = action.key().filter(|_| deletes) {
+            let removals = self
+                .restrictions
+                .withheld(command, reason)
+                .split_off(&self.next);
             self.failed.extend(removals.keys());
             self.withheld.extend(removals);
             self.foresee_redefinitions(objects, position, &object);
@@ -101,12 +104,6 @@ impl ScriptFailures {
         &self.withheld
     }
 
-    /// Whether the last update would have withheld a command that had already run.
-    #[must_use]
-    pub const fn is_too_late(&self) -> bool {
-        self.is_too_late
-    }
-
     /// The position from which `remaining` commands are left.
     #[must_use]
     pub fn position_of_rest(&self, remaining: usize) -> usize {
@@ -117,6 +114,7 @@ impl ScriptFailures {
     ///
     /// After a missed restriction, this rehearses the whole script several times.
     pub fn update(&mut self, next: usize) {
+        self.next = next;
         if !std::mem::take(&mut self.needs_update) {
             return;
         }
@@ -137,9 +135,7 @@ impl ScriptFailures {
         // A withheld command may also have been a restriction.
         loop {
             script.retain(|it, _| !(self.failed.contains(it) || self.withheld.contains_key(it)));
-            let mut past = self.unsafe_commands(&script, &intended);
-            let mut found = past.split_off(&next);
-            self.is_too_late = !past.is_empty();
+            let mut found = self.unsafe_commands(&script, &intended).split_off(&next);
             // A MOVE may be unsafe only because of the messages from an earlier one, so the next round judges it.
             let mut targets = BTreeSet::new();
             found.retain(|position, _| {
@@ -150,7 +146,7 @@ impl ScriptFailures {
                 targets.insert(to);
                 is_first
             });
-            found.extend(premature_deletions(&script, &found).split_off(&next));
+            found.extend(dependents::premature_deletions(&script, &found).split_off(&next));
             if found.is_empty() {
                 return;
             }
@@ -218,16 +214,17 @@ impl ScriptFailures {
                 );
             }
         }
-        let stale = stale_aliases(last, intended);
+        let not_run = self
+            .restrictions
+            .actions()
+            .iter()
+            .filter(|(it, _)| !script.contains_key(it));
+        found.extend(dependents::of_old_routes(
+            script,
+            not_run.filter_map(|(_, it)| it.key()),
+            [before, last, intended],
+        ));
         for (position, statement) in script {
-            if let Statement::MoveQueue { from, to, .. } = statement
-                && let Some(alias) = stale.get(&[from, to].map(|it| Some(Place::Queue(it.clone()))))
-            {
-                found.insert(
-                    *position,
-                    format!("the alias {alias} would not follow its messages"),
-                );
-            }
             if let Statement::StartChannel { name, .. } = statement
                 && self.stopped.contains(name)
                 && access.is_unrestricted(last, name)
@@ -253,61 +250,4 @@ fn changes_channel_or_alias(objects: &QueueManager, action: &Action) -> bool {
     };
     action.overwrites()
         && (class == ObjectClass::Channel || (class == ObjectClass::Queue && is_alias()))
-}
-
-/// The aliases that lack their intended target, by what they reach in each state.
-fn stale_aliases<'a>(
-    last: &'a QueueManager,
-    intended: &QueueManager,
-) -> BTreeMap<[Option<Place>; 2], &'a QueueName> {
-    let aliases = last
-        .queues
-        .iter()
-        .filter(|(_, it)| matches!(it, Queue::Alias(_)));
-    let places = aliases.map(|(name, _)| {
-        (
-            [last, intended].map(|it| Place::read_through(it, name)),
-            name,
-        )
-    });
-    places.filter(|([old, new], _)| old != new).collect()
-}
-
-/// The deletions of objects that a `withheld` definition may replace.
-///
-/// A channel is replaced only by one of its name, a subscription by any other, and a queue by any new route.
-fn premature_deletions(
-    script: &BTreeMap<usize, Statement>,
-    withheld: &BTreeMap<usize, String>,
-) -> BTreeMap<usize, String> {
-    let (mut missing, mut deleted) = (BTreeSet::new(), BTreeMap::<_, Vec<_>>::new());
-    for (position, statement) in script {
-        let Some(DefinitionKey::Object(class, name)) = statement.action().and_then(|it| it.key())
-        else {
-            continue;
-        };
-        if withheld.contains_key(position) {
-            missing.insert((class, name));
-        } else if matches!(statement, Statement::Delete { .. }) {
-            deleted.entry((class, name)).or_default().push(*position);
-        } else if matches!(statement, Statement::Define { .. }) {
-            deleted.remove(&(class, name));
-        }
-    }
-    let mut found = BTreeMap::new();
-    for ((class, name), positions) in deleted {
-        let successor = missing.iter().find(|(other, other_name)| {
-            if *other == ObjectClass::Channel {
-                class == *other && name == *other_name
-            } else {
-                [*other, ObjectClass::Queue].contains(&class)
-            }
-        });
-        if let Some((_, successor)) = successor {
-            let cause =
-                format!("{name} would be deleted without the new definition of {successor}");
-            found.extend(positions.into_iter().map(|it| (it, cause.clone())));
-        }
-    }
-    found
 }

@@ -44,7 +44,7 @@ impl<'a> InterimAccess<'a> {
         let both = Admission::of(state, channel).zip(Admission::of(self.after, channel));
         both.is_some_and(|(now, after)| {
             !now.is_within(&after)
-                || matches!(self.compare_sending(state, channel), [_, true])
+                || self.is_to_lose_queue(state, channel)
                 || (serves_applications(state, channel) && !self.objects.than_after.is_empty())
         })
     }

@@ -1,4 +1,4 @@
-//! Finds who can read a local queue: through its own name, an alias, or a channel that sends its messages.
+//! Finds who can read a local queue, through its own name or an alias.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use ferrymq_types::{ChannelName, QueueName};
 
 use super::arrivals::{Origin, is_local};
 use super::{InterimAccess, allowed, reads};
-use crate::routes::Place;
+use crate::routes::{Place, sent_queue};
 
 /// The aliases and sending channels that each queue has in any state.
 #[derive(Debug, Clone, Default)]
@@ -125,20 +125,6 @@ impl InterimAccess<'_> {
         };
         !(had_place && origins.into_iter().flatten().all(had_origin))
     }
-
-    /// Whether a channel sends messages that it did not send before, and whether its queue is yet to be taken from it.
-    pub(super) fn compare_sending(&self, state: &QueueManager, channel: &ChannelName) -> [bool; 2] {
-        let Some(queue) = sent_queue(state, channel) else {
-            return [false; 2];
-        };
-        let [before, after] =
-            [self.before, self.after].map(|it| sent_queue(it, channel).as_ref() == Some(&queue));
-        let origins = self.arrivals.at(&Place::Queue(queue.clone()));
-        [
-            !before || origins.is_some_and(|it| !it.is_empty()),
-            !after && is_local(self.after, &queue),
-        ]
-    }
 }
 
 /// What an authority to read `object` reaches.
@@ -161,8 +147,4 @@ pub(super) fn queue_name(key: &DefinitionKey) -> Option<QueueName> {
         return None;
     };
     QueueName::new(name).ok()
-}
-
-fn sent_queue(objects: &QueueManager, channel: &ChannelName) -> Option<QueueName> {
-    QueueName::new(objects.channels.get(channel)?.setting("XMITQ")?.as_str()?).ok()
 }

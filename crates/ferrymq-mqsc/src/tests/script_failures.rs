@@ -279,3 +279,43 @@ fn regression_a_transmission_queue_gets_other_messages_only_after_its_restrictio
         "!DELETE AUTHREC PROFILE('SYSTEM.**') #;DELETE QLOCAL(PAY.EU);DEFINE QLOCAL(PAY.EU);-ALTER QALIAS(IN) TARGET(ELSEWHERE)",
     )]);
 }
+
+#[test]
+fn regression_a_route_that_cannot_change_keeps_its_queue_and_sender() {
+    let sender = |name, host, queue| {
+        format!("DEFINE CHANNEL({name}) CHLTYPE(SDR) CONNAME('{host}') XMITQ({queue})")
+    };
+    let earlier = format!(
+        "ALTER QMGR AUTHREC(DISABLED);DEFINE QLOCAL(X) USAGE(XMITQ);DEFINE QLOCAL(Y) USAGE(XMITQ);DEFINE QREMOTE(R) RNAME(R) RQMNAME(Y);{};{}",
+        sender("CX", "a", "X"),
+        sender("CY", "b", "Y")
+    );
+    let rest = "-ALTER QREMOTE(R) XMITQ(X);-STOP CHANNEL(CY);-DELETE CHANNEL(CY);-DELETE QLOCAL(Y)";
+    check(&[
+        &format!("!DELETE CHANNEL(CX);{};{rest}", sender("NEXT", "c", "X")),
+        &format!("!DELETE CHANNEL(CX);{};{}", sender("NEXT", "a", "X"), rest.replace('-', "")),
+        "!ALTER QALIAS(IN) TARGET('pay-slips');DEFINE CHANNEL(B) CHLTYPE(SVRCONN);-MOVE QLOCAL(PAY.EU) TOQLOCAL('pay-slips');-DELETE QLOCAL(PAY.EU)",
+    ].map(|it| (earlier.as_str(), it)));
+}
+
+#[test]
+fn regression_an_object_that_somebody_else_has_deleted_withholds_nothing() {
+    let mut before = Rehearsal::new();
+    run(
+        &mut before,
+        &format!("{BASE};SET AUTHREC PROFILE(IN) # AUTHADD(GET)"),
+    );
+    let script = ["DELETE QALIAS(IN)", "DEFINE CHANNEL(B) CHLTYPE(SVRCONN)"].map(str::to_owned);
+    for (reason, count) in [
+        (ReasonCode::UNKNOWN_OBJECT_NAME, 0),
+        (ReasonCode::OBJECT_IN_USE, 1),
+    ] {
+        let mut failures = ScriptFailures::new(
+            Restrictions::new(before.queue_manager(), &script),
+            [].into(),
+        );
+        failures.note(before.queue_manager(), 0, reason);
+        failures.update(1);
+        assert_eq!(failures.withheld().len(), count, "{reason}");
+    }
+}

@@ -602,10 +602,11 @@ async fn regression_a_later_stage_restores_what_an_earlier_one_has_removed() {
         .await,
         [2, 5]
     );
-    assert!(
-        failed_start(&rig, &[&other, clear, delete])
-            .await
-            .contains("after commands that depend on it")
+    // It sends while the scripts of a single copy run, so these are cancelled.
+    assert_eq!(run(&rig, &[&other, clear, delete]).await, [0, 1, 2]);
+    assert_eq!(
+        run(&rig, &["MOVE QLOCAL(GONE) TOQLOCAL(X)", clear, delete]).await,
+        [0, 2]
     );
     rig.stop().await;
 }

@@ -83,9 +83,6 @@ impl<'a> StageFailures<'a> {
                 script
             });
             match update.await {
-                Ok(script) if self.rules.must_finish && script.is_too_late() => {
-                    self.missed = Some("a change or deletion of a channel or alias has failed after commands that depend on it. Correct that failure, which is in the log".to_owned());
-                }
                 Ok(script) => self.script = Some(script),
                 Err(error) => {
                     self.missed = Some(format!(

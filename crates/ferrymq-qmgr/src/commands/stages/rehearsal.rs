@@ -19,7 +19,7 @@ use crate::engine_thread::handle::unexpected;
 /// What the commands would do, without those that fail.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct Forecast {
-    /// Describes an unsafe state of a queue manager that serves meanwhile.
+    /// Describes an unsafe state of a queue manager that serves meanwhile, or of a channel that sends.
     #[prost(string, optional, tag = "1")]
     pub(crate) exposure: Option<String>,
     /// The single copy that runs them would pass through an unsafe state.
@@ -65,7 +65,7 @@ pub(super) async fn run(
             .ok_or_else(unexpected)?;
         if is_alone {
             last_separator = position;
-            script.separate(text, &statement);
+            script.separate(text);
         }
         if result.refusals.contains_key(&position) {
             continue;
@@ -101,7 +101,7 @@ pub(super) async fn run(
                 .insert(number(other), Refusal::new(it.reason, it.lines));
         }
         if is_alone && statement.action().is_some() {
-            script.separate(text, &statement);
+            script.separate(text);
         }
         // A node may have only one network thread.
         tokio::task::yield_now().await;
@@ -163,11 +163,8 @@ impl Script {
         }
     }
 
-    fn separate(&mut self, text: &str, statement: &Statement) {
+    fn separate(&mut self, text: &str) {
         self.last.separator = Some(quoted(text));
-        if let Statement::MoveQueue { from, to, .. } = statement {
-            self.last.moved = Some((from.clone(), to.clone()));
-        }
         self.stages.push(std::mem::take(&mut self.last));
     }
 
@@ -183,10 +180,16 @@ impl Script {
             Statement::NotSupported { what } if !Answer::not_supported(what).is_done() => {
                 return Err(Answer::not_supported(what).into());
             }
-            Statement::MoveQueue { from, .. } => {
-                self.releases_messages |= depth(local, from)
-                    .await
-                    .is_ok_and(|it| it > 0 || local.handle.is_replicated())
+            Statement::MoveQueue { from, to, .. } => {
+                let depth = depth(local, from).await.map_err(|it| it.reason);
+                self.releases_messages |=
+                    depth.is_ok_and(|it| it > 0 || local.handle.is_replicated());
+                // An earlier start may have deleted the source.
+                let exists = objects.queues.contains_key(from)
+                    || depth != Err(ReasonCode::UNKNOWN_OBJECT_NAME);
+                if let Some(stage) = self.stages.last_mut().filter(|_| exists) {
+                    stage.moved = Some((from.clone(), to.clone()));
+                }
             }
             Statement::StartChannel { name, .. } => {
                 self.releases_messages |= local.channels.is_stopped(name)
@@ -215,17 +218,24 @@ impl Script {
     }
 
     fn forecast(&self, me: &QueueManagerName, is_serving: bool, is_incomplete: bool) -> Forecast {
-        let own = self.exposure(me);
+        let own = self.exposure(me, true);
+        let must_finish = own.is_some() && !is_serving;
+        let own = if must_finish {
+            self.exposure(me, false)
+        } else {
+            own
+        };
         let change = self
             .before
             .queue_managers
             .get(me)
             .zip(self.after.queue_managers.get(me));
         Forecast {
-            must_finish: own.is_some() && !is_serving,
-            exposure: own
-                .filter(|_| is_serving)
-                .or_else(|| self.other_members(me).find_map(|it| self.exposure(it))),
+            must_finish,
+            exposure: own.or_else(|| {
+                self.other_members(me)
+                    .find_map(|it| self.exposure(it, true))
+            }),
             opens: is_incomplete
                 && (self.releases_messages
                     || change.is_none_or(|(before, after)| opens_anything(before, after))),
@@ -266,7 +276,12 @@ impl Script {
     }
 
     /// The first state in which a queue manager could expose messages, and the remedy.
-    fn exposure(&self, name: &QueueManagerName) -> Option<String> {
+    fn exposure(&self, name: &QueueManagerName, is_serving: bool) -> Option<String> {
+        let check = if is_serving {
+            InterimAccess::check
+        } else {
+            InterimAccess::check_senders
+        };
         let own = |all: &Definitions| all.queue_managers.get(name).cloned();
         let (before, after) = (own(&self.before)?, own(&self.after)?);
         let moves = Vec::from_iter(self.stages.iter().filter_map(|it| it.moved.clone()));
@@ -280,7 +295,7 @@ impl Script {
                 drop(apply(&mut state, command));
                 if let Some(obstacle) = obstacle
                     && let Err(exposed) =
-                        access.check(&*own(&state)?, command.action.key().as_slice())
+                        check(&mut access, &*own(&state)?, command.action.key().as_slice())
                 {
                     return Some(format!(
                         "{exposed} on {name} while the definitions take effect one by one. {obstacle}, or put restrictions before grants"
@@ -292,7 +307,7 @@ impl Script {
                 access.note_move(source, target);
             }
             if let Some(separator) = &stage.separator
-                && let Err(exposed) = access.check(&*own(&state)?, &changed)
+                && let Err(exposed) = check(&mut access, &*own(&state)?, &changed)
             {
                 return Some(format!(
                     "{exposed} on {name} during {separator}. Put the restriction before that command, or the grant after it"
