@@ -26,7 +26,7 @@ const ONLY_IN_ALL: &[(&str, &str)] = &[
     ("chaos with replicas", "test(/^chaos::.*replicated/)"),
     (
         "generated imports",
-        "test(an_import_leaves_no_access_after) | test(an_import_has_the_result_of)",
+        "test(an_import_leaves_no_access_after) | test(an_import_has_the_result_of) | test(script_messages::)",
     ),
     ("the slow transfer", "test(ends_a_slow_transfer)"),
     ("power cuts in an ingestion", "test(/^power_cuts::/)"),

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use ferrymq_client::admin_wire::{MoveMessagesRequest, MoveMessagesResponse, UniformCluster};
 use ferrymq_client::{Client, ClientError, ClusterMove, Responses};
-use ferrymq_mqsc::Command;
 use ferrymq_types::{QueueName, ReasonCode};
 use futures::future::join_all;
 
