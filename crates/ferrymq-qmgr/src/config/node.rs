@@ -76,7 +76,7 @@ impl Default for MetricsSection {
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct AutoconfigSection {
-    /// Scripts, and directories of them, that run on each queue manager at every start of the node.
+    /// Scripts, and directories of them, that run on each queue manager at every start of the node. A replica runs them when it first becomes active.
     pub mqsc: Vec<PathBuf>,
     /// Scripts, and directories of them, that run once, when a queue manager is created. A failing command stops the start.
     pub first_start: Vec<PathBuf>,

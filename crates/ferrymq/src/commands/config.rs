@@ -129,7 +129,7 @@ async fn autoconfig(invocation: &mut Invocation) -> Result<(), Failure> {
         return Err(Failure::SomeCommandsFailed);
     }
     if documents.is_empty() {
-        let text = "the node has no startup scripts (autoconfig.mqsc)";
+        let text = "no startup script (autoconfig.mqsc) has finished on this node since it started";
         return Err(Failure::NothingThere(text.to_owned()));
     }
     Ok(())
