@@ -25,7 +25,8 @@ const KEYWORDS: &[&str] = &[
     "POLICY", "TARGET", "TARGQ", "USERLIST", "USERSRC",
 ];
 
-const UNKNOWN: [ReasonCode; 3] = [
+const UNKNOWN: [ReasonCode; 4] = [
+    ReasonCode::NO_SUBSCRIPTION,
     ReasonCode::UNKNOWN_OBJECT_NAME,
     mqrccf::CHANNEL_NOT_FOUND,
     mqrccf::CHLAUTH_NOT_FOUND,

@@ -6,9 +6,10 @@ mod trial;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_objects::{Action, DefinitionKey, ObjectClass, Queue, QueueManager};
+use ferrymq_objects::{Action, DefinitionKey, KeptKind, ObjectClass, Queue, QueueManager};
 use ferrymq_types::{ChannelName, QueueName, ReasonCode, mqrccf};
 
+use crate::admission::serves_applications;
 use crate::restrictions::object_stays;
 use crate::script_guard::not_run;
 use crate::{Answer, InterimAccess, Rehearsal, Restrictions, Statement, parse};
@@ -23,6 +24,8 @@ pub struct ScriptFailures {
     failed: BTreeSet<usize>,
     /// The commands that restrict access, and have failed or are going to.
     missed: BTreeSet<usize>,
+    /// Those of them that may have been meant to keep applications from reading.
+    missed_for_readers: BTreeSet<usize>,
     withheld: BTreeMap<usize, Answer>,
     needs_update: bool,
     /// The commands before this position have run.
@@ -38,6 +41,7 @@ impl ScriptFailures {
             stopped,
             failed: BTreeSet::new(),
             missed: BTreeSet::new(),
+            missed_for_readers: BTreeSet::new(),
             withheld: BTreeMap::new(),
             needs_update: false,
             next: 0,
@@ -60,8 +64,11 @@ impl ScriptFailures {
             return is_missed;
         }
         let is_valid = Rehearsal::of(objects).apply(action.clone()).is_ok();
-        let restricts = is_missed || (is_valid && changes_channel_or_alias(objects, &action));
+        let restricts = is_missed || (is_valid && changes_channel_or_route(objects, &action));
         self.missed.extend(restricts.then_some(position));
+        if restricts && may_stop_readers(objects, &action, is_missed) {
+            self.missed_for_readers.insert(position);
+        }
         // An earlier update has assumed that each valid command runs.
         self.needs_update |= restricts || (is_valid && !self.missed.is_empty());
         if let Some(object) = action.key().filter(|_| deletes) {
@@ -172,6 +179,7 @@ impl ScriptFailures {
             access,
             routes,
             mut interim,
+            mut in_transit,
         } = Trial::run(
             before,
             intended.access.for_next_run(),
@@ -184,6 +192,10 @@ impl ScriptFailures {
         let mut exposures = Vec::from_iter(interim.chain(access.exposures_since(0)));
         let [before, last, intended] =
             [before, &last, &intended.last].map(Rehearsal::queue_manager);
+        // A temporary restriction is in neither the first state nor the last.
+        if let Some(first) = self.missed_for_readers.first() {
+            exposures.extend(in_transit.split_off(first));
+        }
         // The authorities on these names were meant for a new object.
         for (name, queue) in last.queues.iter() {
             let is_same = |all: &QueueManager| {
@@ -239,15 +251,37 @@ impl ScriptFailures {
     }
 }
 
-/// Whether `action` changes or deletes a channel or an alias. That can restrict access without a keyword for it.
-fn changes_channel_or_alias(objects: &QueueManager, action: &Action) -> bool {
-    let Some(DefinitionKey::Object(class, name)) = action.key() else {
-        return false;
-    };
-    let is_alias = || {
-        QueueName::new(&name)
-            .is_ok_and(|it| matches!(objects.queues.get(&it), Some(Queue::Alias(_))))
-    };
-    action.overwrites()
-        && (class == ObjectClass::Channel || (class == ObjectClass::Queue && is_alias()))
+/// Whether `action` changes or deletes a channel or a route. That can restrict access without a keyword for it.
+fn changes_channel_or_route(objects: &QueueManager, action: &Action) -> bool {
+    match action.key().filter(|_| action.overwrites()) {
+        Some(DefinitionKey::Object(ObjectClass::Queue, name)) => {
+            QueueName::new(&name).is_ok_and(|it| {
+                matches!(
+                    objects.queues.get(&it),
+                    Some(Queue::Alias(_) | Queue::Remote(_))
+                )
+            })
+        }
+        Some(DefinitionKey::Object(ObjectClass::Kept(kind), _)) => kind == KeptKind::Subscription,
+        Some(DefinitionKey::Object(class, _)) => matches!(
+            class,
+            ObjectClass::Channel | ObjectClass::Redelivery | ObjectClass::DeadLetterRule
+        ),
+        Some(DefinitionKey::QueueManager) => true,
+        Some(DefinitionKey::ChannelRules(_) | DefinitionKey::Authorities(_)) | None => false,
+    }
+}
+
+/// `sets_access` says that `action` changes a record or an access attribute.
+fn may_stop_readers(objects: &QueueManager, action: &Action, sets_access: bool) -> bool {
+    match action.key() {
+        Some(
+            DefinitionKey::Object(ObjectClass::Channel, name) | DefinitionKey::ChannelRules(name),
+        ) => ChannelName::new(&name)
+            .ok()
+            .is_none_or(|it| serves_applications(objects, &it)),
+        Some(DefinitionKey::Object(ObjectClass::Queue, name)) => QueueName::new(&name)
+            .is_ok_and(|it| matches!(objects.queues.get(&it), Some(Queue::Alias(_)))),
+        Some(_) | None => sets_access,
+    }
 }

@@ -335,3 +335,16 @@ async fn without_a_majority_a_script_runs_up_to_its_first_change() {
     assert_has(&report, "6 commands, 3 failed");
     assert_eq!(report.matches("FMQ9107E").count(), 3, "{report}");
 }
+
+#[test]
+fn regression_a_new_queue_manager_may_restrict_a_server_channel_in_a_later_stage() {
+    let script = r#"
+        echo "DEFINE QLOCAL(X) USAGE(XMITQ); DEFINE SUB(S) TOPICSTR('s') DEST(Q) DESTQMGR(X); DEFINE CHANNEL(C) CHLTYPE(SVR) XMITQ(X)" >start.mqsc
+        echo "RESET CHANNEL(C); SET CHLAUTH(C) TYPE(ADDRESSMAP) ADDRESS('*') USERSRC(NOACCESS)" >>start.mqsc; serve
+        ferrymq mqsc -e 'DISPLAY CHLAUTH(C) ALL'
+    "#;
+    assert_has(
+        &shell::run(&Home::new(), &format!("{NODE}{script}")),
+        "USERSRC(NOACCESS)",
+    );
+}

@@ -39,6 +39,12 @@ impl<'a> InterimAccess<'a> {
             .collect()
     }
 
+    /// Describes a reader to whom the last `step` has given messages that it could not read before.
+    pub(crate) fn reader_added_by(&self, step: usize) -> Option<String> {
+        let (subject, gain, _) = self.objects.than_before.since(step).next()?;
+        Some(describe_gain(subject, gain))
+    }
+
     /// Whether the partners of a channel get more access in the current `state` than in the last.
     pub(crate) fn is_unrestricted(&self, state: &QueueManager, channel: &ChannelName) -> bool {
         let both = Admission::of(state, channel).zip(Admission::of(self.after, channel));

@@ -1,11 +1,14 @@
 //! Finds the sender and server channels that could send messages to a partner who is not meant to get them.
 
+use std::collections::BTreeSet;
+
 use ferrymq_objects::{DefinitionKey, ObjectClass, QueueManager};
 use ferrymq_types::{ChannelName, QueueName};
 
 use super::InterimAccess;
 use super::arrivals::is_local;
 use crate::admission::Admission;
+use crate::own_address::connection_name;
 use crate::routes::{Place, sent_queue};
 
 impl InterimAccess<'_> {
@@ -59,6 +62,7 @@ impl InterimAccess<'_> {
     }
 
     /// Whether `other` sends `queue` to the partners that `channel` has in `state`: over that channel, or another to the same address.
+    /// After a failure, the address must always match, because its change may be what has failed.
     fn has_partner(
         &self,
         other: &QueueManager,
@@ -66,9 +70,6 @@ impl InterimAccess<'_> {
         state: &QueueManager,
         channel: &ChannelName,
     ) -> bool {
-        let address = |objects: &QueueManager, name: &ChannelName| {
-            objects.channels.get(name)?.setting("CONNAME")
-        };
         let mut names = self.outlets.of(queue).filter_map(|key| {
             let DefinitionKey::Object(ObjectClass::Channel, name) = key else {
                 return None;
@@ -78,10 +79,20 @@ impl InterimAccess<'_> {
         names.any(|name| {
             let both = Admission::of(state, channel).zip(Admission::of(other, &name));
             sent_queue(other, &name).as_ref() == Some(queue)
-                && (name == *channel || address(other, &name) == address(state, channel))
+                && ((name == *channel && !self.is_after_failure)
+                    || addresses(state, channel).is_subset(&addresses(other, &name)))
                 && both.is_some_and(|(now, other)| {
                     now.is_within(&other) && (other.takes_calls() || !now.takes_calls())
                 })
         })
     }
+}
+
+/// A blank `CONNAME` is one empty address.
+fn addresses<'a>(objects: &'a QueueManager, channel: &ChannelName) -> BTreeSet<&'a str> {
+    connection_name(objects, channel.as_str())
+        .unwrap_or_default()
+        .split(',')
+        .map(str::trim)
+        .collect()
 }

@@ -17,7 +17,7 @@ pub(super) fn of_old_routes(
     let (mut used, mut retargets) = (BTreeSet::new(), BTreeSet::new());
     for traffic in unchanged.flat_map(|it| Traffic::of(intended, last, &it)) {
         let [old, new] = [last, intended].map(|it| traffic.route(it).names);
-        used.extend(&old - &new);
+        used.extend(old.difference(&new).cloned());
         if let Traffic::ToQueue(name) = traffic
             && let [Some(Queue::Alias(old)), Some(Queue::Alias(new))] =
                 [last, intended].map(|it| it.queues.get(&name))

@@ -6,7 +6,7 @@ use ferrymq_types::QueueName;
 
 use crate::restrictions::removes;
 use crate::routes::Traffic;
-use crate::{InterimAccess, Rehearsal, Statement, runs_alone};
+use crate::{InterimAccess, Rehearsal, Statement, emptied_queue, runs_alone};
 
 pub(super) struct Trial<'a> {
     pub(super) last: Rehearsal,
@@ -15,6 +15,8 @@ pub(super) struct Trial<'a> {
     pub(super) routes: Vec<(usize, QueueName)>,
     /// The exposures on the way, by the command that causes each and the position at which it is found.
     pub(super) interim: BTreeMap<(usize, usize), String>,
+    /// The commands that give messages a new reader on a queue which is emptied later.
+    pub(super) in_transit: BTreeMap<usize, String>,
 }
 
 impl<'a> Trial<'a> {
@@ -26,12 +28,22 @@ impl<'a> Trial<'a> {
         forced: &BTreeSet<usize>,
     ) -> Self {
         let (mut last, mut routes, mut interim) = (before.clone(), Vec::new(), BTreeMap::new());
+        let emptied = BTreeMap::from_iter(
+            script
+                .iter()
+                .filter_map(|(position, it)| Some((emptied_queue(it)?, *position))),
+        );
+        let mut in_transit = BTreeMap::new();
         let mut commands = script.iter().peekable();
         while let Some((&position, statement)) = commands.next() {
             let (previous, action) = (last.clone(), statement.action());
             apply(&mut last, statement, forced.contains(&position));
+            let is_emptied_later =
+                |queue: &QueueName| emptied.get(queue).is_some_and(|it| *it > position);
+            let mut is_transit = false;
             if let Statement::MoveQueue { from, to, .. } = statement {
                 access.note_move(from.clone(), to.clone());
+                is_transit = is_emptied_later(to);
             }
             let (previous, state, key) = (
                 previous.queue_manager(),
@@ -40,8 +52,13 @@ impl<'a> Trial<'a> {
             );
             access.follow(position, state, key.as_slice());
             for traffic in key.iter().flat_map(|it| Traffic::of(previous, state, it)) {
-                let added = &traffic.route(state).names - &traffic.route(previous).names;
+                let [old, new] = [previous, state].map(|it| traffic.route(it).names);
+                let added = Vec::from_iter(new.difference(&old).cloned());
+                is_transit |= added.iter().any(is_emptied_later);
                 routes.extend(added.into_iter().map(|it| (position, it)));
+            }
+            if is_transit {
+                in_transit.extend(access.reader_added_by(position).map(|it| (position, it)));
             }
             let ends_stage =
                 runs_alone(statement) || commands.peek().is_some_and(|(_, it)| runs_alone(it));
@@ -56,6 +73,7 @@ impl<'a> Trial<'a> {
             access,
             routes,
             interim,
+            in_transit,
         }
     }
 }

@@ -253,6 +253,7 @@ fn regression_a_reader_who_keeps_an_alias_gets_only_its_usual_messages() {
     check(&[
         "!DELETE QALIAS(IN);DEFINE QALIAS(IN) TARGET(PAY.EU);SET AUTHREC PROFILE(IN) # AUTHADD(GET);MOVE QLOCAL(Q) TOQLOCAL(PAY.EU)",
         "!DELETE AUTHREC PROFILE(IN) #;-MOVE QLOCAL(Q) TOQLOCAL(PAY.EU);DELETE QALIAS(IN)",
+        "!ALTER SUB(S) DEST(Q);-DELETE QLOCAL(PAY.EU)",
         "!DELETE QALIAS(IN);DEFINE QALIAS(NEXT) TARGET(PAY.EU);SET AUTHREC PROFILE(NEXT) # AUTHADD(GET);MOVE QLOCAL(Q) TOQLOCAL(PAY.EU)",
         "!DELETE CHANNEL(A);DEFINE CHANNEL(A) CHLTYPE(SVRCONN);MOVE QLOCAL(Q) TOQLOCAL(PAY.EU)",
     ].map(|it| (earlier, it)));
@@ -292,8 +293,10 @@ fn regression_a_route_that_cannot_change_keeps_its_queue_and_sender() {
     );
     let rest = "-ALTER QREMOTE(R) XMITQ(X);-STOP CHANNEL(CY);-DELETE CHANNEL(CY);-DELETE QLOCAL(Y)";
     check(&[
+        &rest.replacen('-', "!", 1),
+        &format!("!DELETE CHANNEL(CX);{};{rest}", sender("CX", "c", "X")),
         &format!("!DELETE CHANNEL(CX);{};{rest}", sender("NEXT", "c", "X")),
-        &format!("!DELETE CHANNEL(CX);{};{}", sender("NEXT", "a", "X"), rest.replace('-', "")),
+        &format!("!DELETE CHANNEL(CX);{};{}", sender("NEXT", "a,standby", "X"), rest.replace('-', "")),
         "!ALTER QALIAS(IN) TARGET('pay-slips');DEFINE CHANNEL(B) CHLTYPE(SVRCONN);-MOVE QLOCAL(PAY.EU) TOQLOCAL('pay-slips');-DELETE QLOCAL(PAY.EU)",
     ].map(|it| (earlier.as_str(), it)));
 }
@@ -318,4 +321,40 @@ fn regression_an_object_that_somebody_else_has_deleted_withholds_nothing() {
         failures.update(1);
         assert_eq!(failures.withheld().len(), count, "{reason}");
     }
+}
+
+#[test]
+fn regression_messages_do_not_pass_a_queue_whose_temporary_restriction_has_failed() {
+    let earlier = "DEFINE QLOCAL(TMP);SET AUTHREC PROFILE('T*') # AUTHADD(GET)";
+    let block = "SET CHLAUTH(A) TYPE(BLOCKUSER) USERLIST('eve')";
+    for (restriction, end) in [
+        (
+            "SET AUTHREC PROFILE(TMP) # AUTHADD(NONE)",
+            "DELETE AUTHREC PROFILE(TMP) #",
+        ),
+        (
+            "DELETE AUTHREC PROFILE('T*') #",
+            "SET AUTHREC PROFILE('T*') # AUTHADD(GET)",
+        ),
+        (block, &format!("{block} ACTION(REMOVE)")),
+    ] {
+        for detour in [
+            "-MOVE QLOCAL(PAY.EU) TOQLOCAL(TMP)",
+            "-ALTER QALIAS(IN) TARGET(TMP);ALTER QALIAS(IN) TARGET(PAY.EU)",
+        ] {
+            check(&[(
+                earlier,
+                &format!("!{restriction};{detour};MOVE QLOCAL(TMP) TOQLOCAL(PAY.EU);{end}"),
+            )]);
+        }
+    }
+    let detour =
+        "MOVE QLOCAL(PAY.EU) TOQLOCAL(TMP);MOVE QLOCAL(TMP) TOQLOCAL(PAY.EU);DELETE QLOCAL(TMP)";
+    check(&[
+        (
+            earlier,
+            &format!("!SET AUTHREC PROFILE(TMP) # AUTHADD(NONE);-{detour}"),
+        ),
+        (earlier, &format!("!ALTER QMGR DESCR('a');{detour}")),
+    ]);
 }

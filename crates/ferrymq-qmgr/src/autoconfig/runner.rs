@@ -257,6 +257,7 @@ impl<'a> Runner<'a> {
         let replaced = self.unfinished.replaced_by(&self.written);
         let rules = Rules {
             is_rehearsal: true,
+            is_new: self.unfinished.commands().is_some_and(|it| it.is_empty()),
             has_unread: unread.is_some(),
             ..self.rules
         };

@@ -60,6 +60,9 @@ pub(crate) struct Rules {
     /// The queue manager serves only after a complete run, so a failed restriction ends this one.
     #[prost(bool, tag = "6")]
     pub(crate) must_finish: bool,
+    /// For a rehearsal: the queue manager has never served, so its channels have nothing to send.
+    #[prost(bool, tag = "7")]
+    pub(crate) is_new: bool,
 }
 
 /// What came before the remaining commands.

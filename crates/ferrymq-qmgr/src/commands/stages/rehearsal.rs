@@ -114,7 +114,7 @@ pub(super) async fn run(
     let actions = replaced.iter().filter_map(|it| parse(it).ok()?.action());
     script.replaced = actions.flat_map(|it| executor.command(it)).collect();
     let forecast =
-        tokio::task::spawn_blocking(move || script.forecast(&me, is_serving, is_incomplete));
+        tokio::task::spawn_blocking(move || script.forecast(&me, is_serving, is_incomplete, rules));
     result.forecast = forecast.await.map_err(|_| unexpected())?;
     match current {
         Err(error)
@@ -217,11 +217,17 @@ impl Script {
         Ok(())
     }
 
-    fn forecast(&self, me: &QueueManagerName, is_serving: bool, is_incomplete: bool) -> Forecast {
+    fn forecast(
+        &self,
+        me: &QueueManagerName,
+        is_serving: bool,
+        is_incomplete: bool,
+        rules: Rules,
+    ) -> Forecast {
         let own = self.exposure(me, true);
         let must_finish = own.is_some() && !is_serving;
         let own = if must_finish {
-            self.exposure(me, false)
+            self.exposure(me, false).filter(|_| !rules.is_new)
         } else {
             own
         };
