@@ -262,25 +262,6 @@ tests:
           - exp_labels: {severity: warning, qmgr: "QM1"}
             exp_annotations: {summary: "QM1 changed its active replica more than five times in 15 minutes. Check disks, network and CPU."}
 
-  # A certificate with a lifetime of 160 hours.
-  - interval: 1h
-    input_series:
-      - {series: 'ferrymq_tls_certificate_expiry_timestamp_seconds{node="node1",subject="CN=QM1"}', values: 576000x160}
-      - {series: 'ferrymq_tls_certificate_lifetime_seconds{node="node1",subject="CN=QM1"}', values: 576000x160}
-    alert_rule_test:
-      - {alertname: FerryMQCertificateExpiresIn30Days, eval_time: 119h, exp_alerts: []}
-      - alertname: FerryMQCertificateExpiresIn30Days
-        eval_time: 120h
-        exp_alerts:
-          - exp_labels: {severity: warning, node: "node1", subject: "CN=QM1"}
-            exp_annotations: {summary: "Renew CN=QM1 on node1."}
-      - {alertname: FerryMQCertificateExpiresIn7Days, eval_time: 143h, exp_alerts: []}
-      - alertname: FerryMQCertificateExpiresIn7Days
-        eval_time: 144h
-        exp_alerts:
-          - exp_labels: {severity: critical, node: "node1", subject: "CN=QM1"}
-            exp_annotations: {summary: "Renew CN=QM1 on node1."}
-
   - interval: 1m
     input_series:
       - {series: 'ferrymq_tls_crl_expiry_timestamp_seconds{node="node1",issuer="CN=CA"}', values: 3000x60}
@@ -376,23 +357,9 @@ tests:
 
   - interval: 1m
     input_series:
-      - {series: 'ferrymq_last_backup_timestamp_seconds{node="node1",qmgr="QM1"}', values: 60x1700}
-      - {series: 'ferrymq_last_backup_timestamp_seconds{node="node2",qmgr="QM1"}', values: 3600x1700}
-      - {series: 'ferrymq_last_backup_timestamp_seconds{node="node2",qmgr="QM2"}', values: 0x1700}
-    alert_rule_test:
-      - {alertname: FerryMQBackupOverdue, eval_time: 27h, exp_alerts: []}
-      - alertname: FerryMQBackupOverdue
-        eval_time: 28h
-        exp_alerts:
-          - exp_labels: {severity: warning, qmgr: QM1}
-            exp_annotations: {summary: "The last backup of QM1 is over 26 hours old. Check the job that makes it."}
-
-  - interval: 1m
-    input_series:
       - {series: 'ferrymq_xa_oldest_branch_age_seconds{qmgr="QM1"}', values: 0+60x20}
       - {series: 'ferrymq_xa_branches{qmgr="QM2",state="prepared"}', values: 5x20}
       - {series: 'ferrymq_xa_branches{qmgr="QM2",state="heuristic"}', values: 0x10 1x9}
-      - {series: 'ferrymq_upgrade_unconfirmed{job="mq"}', values: 1x4400}
     alert_rule_test:
       - {alertname: FerryMQXaBranchInDoubt, eval_time: 10m, exp_alerts: []}
       - alertname: FerryMQXaBranchInDoubt
@@ -402,9 +369,3 @@ tests:
             exp_annotations: {summary: "QM1 has an XA branch that its transaction manager has not finished. Run ferrymq xa list."}
           - exp_labels: {severity: critical, qmgr: QM2, state: heuristic}
             exp_annotations: {summary: "QM2 has an XA branch that its transaction manager has not finished. Run ferrymq xa list."}
-      - {alertname: FerryMQUpgradeUnconfirmed, eval_time: 71h, exp_alerts: []}
-      - alertname: FerryMQUpgradeUnconfirmed
-        eval_time: 72h
-        exp_alerts:
-          - exp_labels: {severity: warning, job: mq}
-            exp_annotations: {summary: "The upgrade of mq has been unconfirmed for three days. Run ferrymq cluster upgrade."}

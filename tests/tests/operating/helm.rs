@@ -207,8 +207,8 @@ fn an_added_pod_joins_by_itself_but_one_that_lost_its_volume_does_not() {
 
 #[test]
 fn the_alert_rules_pass_their_tests() {
-    let tests = repository("deploy/prometheus/rules_test.yml");
-    let script = format!("promtool test rules '{}'", tests.display());
+    let tests = repository("deploy/prometheus");
+    let script = format!("promtool test rules '{}'/*_test.yml", tests.display());
     if let Some(out) = run_with("promtool", &Home::new(), &script) {
         assert!(out.contains("SUCCESS"), "{out}");
     }
