@@ -2,13 +2,14 @@
 
 mod after_failure;
 mod arrivals;
+mod object_rights;
 mod readers;
 mod senders;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_authority::{
-    EVERYBODY, ObjectName, REST_PROFILE, User, check_queue_enforceable, records_decide, rights,
+    ObjectName, REST_PROFILE, User, check_queue_enforceable, records_decide, rights,
 };
 use ferrymq_objects::{
     AttributeValue, Authority, AuthorityObject, AuthorityProfile, DefinitionKey, Entity, KeptKind,
@@ -20,8 +21,8 @@ use crate::admission::{Admission, CHANNEL_LIMITS, serves_applications};
 use crate::export::{Definition, Subject, definitions};
 use crate::partial_plans::TUNING;
 use crate::routes::Place;
-use arrivals::{Arrivals, is_local};
-use readers::{Outlets, place, queue_name};
+use arrivals::Arrivals;
+use readers::{Outlets, queue_name};
 
 /// Follows the states of a script that take effect separately.
 #[derive(Debug, Clone)]
@@ -352,128 +353,6 @@ impl<'a> InterimAccess<'a> {
             .set(&subject, (admits && than_before).then_some(None), step);
         found.set_unrestricted(subject, admits && than_after);
     }
-
-    fn compare_rights(&mut self, step: usize, state: &QueueManager, object: &ObjectName) {
-        let states = [self.before, state, self.after];
-        let [existed, exists, remains] = states.map(|it| queue(it, object).is_some());
-        // After a failure, an early grant is the cause of the access, not the later DEFINE.
-        let is_absent = !exists
-            && if self.is_after_failure {
-                existed && !remains
-            } else {
-                existed || remains
-            };
-        let counts =
-            |right: &Authority| !self.is_after_failure || after_failure::reaches_messages(*right);
-        let trimmed = states.map(|it| self.with_records_of(it, object));
-        let reached = place(state, object);
-        let gets_more = reached.iter().any(|it| self.arrivals.at(it).is_some());
-        let hides_queue = exists
-            && !remains
-            && matches!(&reached, Some(Place::Queue(it)) if is_local(self.after, it));
-        let awaits_alias = self.awaits_alias(state, object);
-        let exact = AuthorityProfile::new(object.0, &object.1);
-        let has_record = |all: &QueueManager, profile: &AuthorityProfile, entity: &Entity| {
-            all.authorities
-                .get(profile)
-                .is_some_and(|it| it.contains_key(entity))
-        };
-        let [first, current, last] = states.map(|it| {
-            queue(it, object)
-                .filter(|it| matches!(it, Queue::Local(_)))
-                .map(|it| it.base().id)
-        });
-        let awaits_deletion = first.is_some() && first == current && first != last;
-        let everybody = Entity::Group(EVERYBODY.to_owned());
-        let records = trimmed.iter().flat_map(|it| it.authorities.values());
-        let entities = BTreeSet::from_iter(records.flat_map(|it| it.keys()).chain([&everybody]));
-        let (mut than_before, mut than_both, mut than_after) = (Vec::new(), Vec::new(), false);
-        let mut lost = Vec::new();
-        for entity in entities.into_iter().filter(|_| !is_absent) {
-            let [mut before, now, mut after] = trimmed.each_ref().map(|it| {
-                if is_retargeted(it, state, object) {
-                    BTreeSet::new()
-                } else {
-                    allowed(it, entity, object)
-                }
-            });
-            // The deletion of a queue takes its own records along, which restricts nobody.
-            if exists && !remains && exact.iter().any(|it| has_record(state, it, entity)) {
-                after.clone_from(&now);
-            }
-            let may_keep = |right: &Authority| {
-                !reads(*right)
-                    || reached
-                        .iter()
-                        .any(|it| self.can_read(self.after, entity, *right, it))
-            };
-            // The deletion of an alias restricts those who have no other name for its target.
-            if hides_queue {
-                after.retain(may_keep);
-            }
-            let gain = |right: &Authority| Some((entity.clone(), *right));
-            let [earlier, ..] = &trimmed;
-            let new = now.iter().filter(|it| {
-                after_failure::reaches_messages(**it)
-                    && self.is_new_access(state, object, (entity, **it), &before)
-            });
-            let new = Vec::from_iter(new.map(gain));
-            than_both.extend(new.iter().filter(|_| awaits_alias).cloned());
-            than_before.extend(new);
-            if self.is_after_failure {
-                than_after |= (exists || gets_more || object.0 != AuthorityObject::Queue)
-                    && !after.iter().any(counts)
-                    && now
-                        .iter()
-                        .any(|it| *it == Authority::Connect || !may_keep(it));
-                lost.extend(
-                    before
-                        .intersection(&after)
-                        .filter(|it| !now.contains(it))
-                        .map(gain),
-                );
-            } else {
-                than_before.extend(now.difference(&before).map(gain));
-                than_after |= !now.is_subset(&after);
-            }
-            // A record that closes a queue is needed until that is deleted.
-            if awaits_deletion
-                && earlier
-                    .authorities
-                    .keys()
-                    .any(|it| has_record(earlier, it, entity) && !has_record(state, it, entity))
-            {
-                after.clear();
-            }
-            if exists && !existed {
-                before.retain(|it| !counts(it));
-            } else if gets_more {
-                before.retain(|it| after.contains(it) || may_keep(it));
-            }
-            than_both.extend(
-                now.difference(&after)
-                    .filter(|it| !before.contains(it))
-                    .map(gain),
-            );
-        }
-        let subject = describe(object);
-        self.lost.set(&subject, lost, step);
-        self.objects.than_both.set(&subject, than_both, step);
-        self.objects.than_before.set(&subject, than_before, step);
-        self.objects.set_unrestricted(subject, than_after);
-    }
-
-    /// Whether a local queue has the name of a later alias, whose readers are meant to get other messages.
-    fn awaits_alias(&self, state: &QueueManager, object: &ObjectName) -> bool {
-        let (Some(Queue::Local(local)), Some(Queue::Alias(alias))) =
-            (queue(state, object), queue(self.after, object))
-        else {
-            return false;
-        };
-        !self.planned_moves.iter().any(|(source, target)| {
-            *source == local.base.name && alias.target.as_ref() == Some(target)
-        })
-    }
 }
 
 pub(crate) fn reads(right: Authority) -> bool {
@@ -538,15 +417,6 @@ fn queue<'a>(objects: &'a QueueManager, (kind, name): &ObjectName) -> Option<&'a
             .ok()
             .filter(|_| *kind == AuthorityObject::Queue)?,
     )
-}
-
-/// Whether the name of an alias in `state` reaches other messages in `other`.
-fn is_retargeted(other: &QueueManager, state: &QueueManager, object: &ObjectName) -> bool {
-    let (Some(Queue::Alias(alias)), Some(other)) = (queue(state, object), queue(other, object))
-    else {
-        return false;
-    };
-    !matches!(other, Queue::Alias(other) if other.target == alias.target && other.target_type == alias.target_type)
 }
 
 fn allowed(
