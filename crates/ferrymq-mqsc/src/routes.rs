@@ -5,13 +5,10 @@
 use std::collections::BTreeSet;
 
 use ferrymq_objects::{
-    DefinitionKey, ExpiryAction, KeptKind, KeptName, KeptObject, ObjectClass, Queue, QueueManager,
-    RedeliveryPattern, TargetType, Usage,
+    Clusters, DefinitionKey, ExpiryAction, KeptKind, KeptName, KeptObject, ObjectClass, Queue,
+    QueueManager, RedeliveryPattern, TargetType, Usage,
 };
 use ferrymq_types::{ChannelName, ObjectName, QueueManagerName, QueueName};
-
-/// The transmission queues of a cluster are named after the channels of other queue managers.
-const CLUSTER_PREFIX: &str = "SYSTEM.CLUSTER.TRANSMIT.";
 
 /// Where messages can be read.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -275,14 +272,14 @@ impl Route {
         if channels.any(|(name, it)| {
             it.type_word() == "CLUSRCVR" && !name.as_str().starts_with("SYSTEM.DEF.")
         }) {
-            // One example, and those that have records of their own.
+            // They are named after the channels of other queue managers. So this takes one example, and those that have records of their own.
             let (example, profiles) = (
-                format!("{CLUSTER_PREFIX}CHANNEL"),
+                format!("{}CHANNEL", Clusters::TRANSMISSION_QUEUE_PREFIX),
                 objects.authorities.keys(),
             );
             let names = profiles
                 .map(|it| it.as_str())
-                .filter(|it| it.starts_with(CLUSTER_PREFIX))
+                .filter(|it| it.starts_with(Clusters::TRANSMISSION_QUEUE_PREFIX))
                 .chain([example.as_str()]);
             self.ends.extend(
                 names

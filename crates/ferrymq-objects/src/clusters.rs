@@ -24,11 +24,6 @@ use crate::{
 /// Source: IBM MQ, "DEFINE NAMELIST".
 pub(crate) const CLUSTERS_MAX: usize = 256;
 
-/// What the names of the transmission queues of cluster-sender channels begin with; the name of the channel follows.
-///
-/// Source: IBM MQ, "DEFCLXQ".
-const TRANSMISSION_QUEUE_PREFIX: &str = "SYSTEM.CLUSTER.TRANSMIT.";
-
 /// When the queue manager is chosen that a message for a cluster queue goes to. `DEFBIND`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub enum Binding {
@@ -115,6 +110,11 @@ pub struct Clusters {
 }
 
 impl Clusters {
+    /// With the name of a cluster-sender channel, it names that channel's transmission queue.
+    ///
+    /// Source: IBM MQ, "DEFCLXQ".
+    pub const TRANSMISSION_QUEUE_PREFIX: &str = "SYSTEM.CLUSTER.TRANSMIT.";
+
     /// The member that a channel leads to.
     #[must_use]
     pub fn member(&self, channel: &ChannelName) -> Option<&ClusterMember> {
@@ -310,7 +310,7 @@ fn member(
 /// The cluster sender that a cluster receiver makes others have.
 fn sender_to(receiver: &Channel) -> SenderChannel {
     let name = &receiver.base().name;
-    let queue = QueueName::new(&format!("{TRANSMISSION_QUEUE_PREFIX}{name}"))
+    let queue = QueueName::new(&format!("{}{name}", Clusters::TRANSMISSION_QUEUE_PREFIX))
         .expect("24 characters and those of a channel's name are a name of at most 44");
     let mut sender = SenderChannel::with_defaults(name.clone(), queue);
     if let Channel::ClusterReceiver(c) = receiver {

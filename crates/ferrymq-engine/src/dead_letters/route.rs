@@ -1,7 +1,7 @@
 //! The transmission queue over which a dead letter is retried. The names of its destination alone may lead to another queue manager.
 
 use bytes::Bytes;
-use ferrymq_objects::{Queue, QueueManager};
+use ferrymq_objects::{Clusters, Queue, QueueManager};
 use ferrymq_types::{
     ChannelName, DeadLetter, DeadLetterHeader, FailureRecord, MessageDescriptor, MessageRow,
     QueueManagerName, QueueName, ReasonCode,
@@ -9,8 +9,6 @@ use ferrymq_types::{
 
 use super::origin::{dead_letter_header, without_header};
 use crate::catalog::Catalog;
-
-const CLUSTER_PREFIX: &str = "SYSTEM.CLUSTER.TRANSMIT.";
 
 /// `PutApplName` in the MQDLH of a message that failed on a transmission queue, unless its sender wrote the header.
 pub(crate) const ON_TRANSMISSION_QUEUE: &str = "transmission queue";
@@ -48,7 +46,10 @@ fn failed_on<'a>(objects: &'a QueueManager, record: &'a FailureRecord) -> Option
 pub(super) fn route_of(objects: &QueueManager, record: &FailureRecord) -> Option<QueueName> {
     let queue = failed_on(objects, record)?;
     let destination = &record.current.as_ref()?.queue_manager;
-    let is_binding = if queue.as_str().starts_with(CLUSTER_PREFIX) {
+    let is_binding = if queue
+        .as_str()
+        .starts_with(Clusters::TRANSMISSION_QUEUE_PREFIX)
+    {
         // Otherwise the message was for any instance of a cluster queue, or the cluster has another route now.
         let mut ways = objects.clusters.ways.get(destination).into_iter().flatten();
         ways.any(|member| member.channel.transmission_queue == *queue)

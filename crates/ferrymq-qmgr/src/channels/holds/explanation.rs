@@ -7,7 +7,7 @@ use std::time::Duration;
 use ferrymq_channel::ChannelState;
 use ferrymq_engine::CHANNEL_TRIGGER_WAIT;
 use ferrymq_mqsc::{Hold, HoldCause};
-use ferrymq_objects::{Enabled, LocalQueue, SenderChannel, TriggerType};
+use ferrymq_objects::{Clusters, Enabled, LocalQueue, SenderChannel, TriggerType};
 use ferrymq_types::{ChannelName, MessageId, Priority, QueueManagerName, QueueName, ReasonCode};
 
 use super::stop::{Fault, StoppedBy};
@@ -181,7 +181,10 @@ pub(super) fn no_channel(queue: &QueueName) -> Hold {
     let mut text = format!(
         "No usable channel has XMITQ({queue}). Define a sender for it, or move the messages to another transmission queue"
     );
-    if let Some(channel) = queue.as_str().strip_prefix("SYSTEM.CLUSTER.TRANSMIT.") {
+    if let Some(channel) = queue
+        .as_str()
+        .strip_prefix(Clusters::TRANSMISSION_QUEUE_PREFIX)
+    {
         text.push_str(&format!(". If its queue manager was removed with a batch in doubt, first run RESOLVE CHANNEL({channel})"));
     } else {
         text.push_str(
