@@ -340,7 +340,7 @@ impl Executor<'_> {
                 };
                 match self.ask(request).await {
                     Ok(_) => Answer::queue_cleared(),
-                    Err(failure) => Answer::failed(failure.reason, name.as_str()),
+                    Err(failure) => self.queue_failure(failure.reason.into(), &name),
                 }
             }
             Statement::ClearTopic { topic } => self.clear_topic(topic).await,

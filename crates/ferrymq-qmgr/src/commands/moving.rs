@@ -2,6 +2,7 @@
 
 use ferrymq_engine::{Failure, Move, MoveExpiry, MoveFilter, MoveTo, Reply, Request};
 use ferrymq_mqsc::Answer;
+use ferrymq_objects::{CommandError, Queue};
 use ferrymq_types::{QueueName, ReasonCode, Sequence};
 
 use super::Executor;
@@ -10,12 +11,31 @@ use crate::queue_managers::LocalQueueManager;
 /// Messages that go in one write set.
 const PAGE: u32 = 256;
 
-fn failed(failure: Failure, target: &QueueName) -> Answer {
-    let object = failure.object.unwrap_or_else(|| target.to_string());
-    Answer::failed(failure.reason, &object)
-}
-
 impl Executor<'_> {
+    /// The answer to a failed `MOVE` or `CLEAR`. It is about `queue` unless the failure names another.
+    pub(super) fn queue_failure(&self, failure: Failure, queue: &QueueName) -> Answer {
+        let object = failure.object.unwrap_or_else(|| queue.to_string());
+        let objects = self.local.handle.objects();
+        if matches!(
+            failure.reason,
+            ReasonCode::OBJECT_TYPE_ERROR | ReasonCode::UNKNOWN_OBJECT_NAME
+        ) && let Ok(name) = QueueName::new(&object)
+            && let Some(other) = objects
+                .queues
+                .get(&name)
+                .filter(|it| !matches!(it, Queue::Local(_)))
+        {
+            let mut message = CommandError::WrongType {
+                name: object,
+                found: other.kind(),
+            }
+            .message();
+            message.text.push_str(" Name a local queue.");
+            return Answer::message(&message, failure.reason);
+        }
+        Answer::failed(failure.reason, &object)
+    }
+
     /// Moves all messages of a queue to another one, which has to be empty unless messages are to be added to its own.
     pub(super) async fn move_queue(&self, from: &QueueName, to: &QueueName, add: bool) -> Answer {
         if !add && let Some(refusal) = self.refusal_unless_empty(from, to).await {
@@ -41,8 +61,8 @@ impl Executor<'_> {
         loop {
             let page = match connection.ask(Request::Move(Box::new(order.clone()))).await {
                 Ok(Reply::MovedPage(page)) => page,
-                Ok(_) => return failed(ReasonCode::UNEXPECTED_ERROR.into(), to),
-                Err(failure) => return failed(failure, to),
+                Ok(_) => return self.queue_failure(ReasonCode::UNEXPECTED_ERROR.into(), to),
+                Err(failure) => return self.queue_failure(failure, to),
             };
             ferrymq_store::crash_point("move.after_page");
             moved = moved.saturating_add(page.moved);
@@ -68,14 +88,14 @@ impl Executor<'_> {
             Ok(0) => None,
             Ok(_) => {
                 if let Err(failure) = depth(self.local, source).await {
-                    return Some(failed(failure, source));
+                    return Some(self.queue_failure(failure, source));
                 }
                 let mut refusal = Answer::failed(ReasonCode::Q_NOT_EMPTY, target.as_str());
                 let advice = "FMQ8316I: To add to its messages, or to finish an interrupted MOVE, use TYPE(ADD).";
                 refusal.lines.push(advice.to_owned());
                 Some(refusal)
             }
-            Err(failure) => Some(failed(failure, target)),
+            Err(failure) => Some(self.queue_failure(failure, target)),
         }
     }
 }
