@@ -199,16 +199,28 @@ fn stands_for_queue_manager(queue: &Queue) -> bool {
     }
 }
 
-#[derive(Debug, Clone, Default)]
+/// The queues that a message for `name` passes, including that one and the last.
+#[must_use]
+pub fn queues_on_route(objects: &QueueManager, name: &QueueName) -> BTreeSet<QueueName> {
+    Route::of(objects, name).names
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Route {
     /// The names on the way, including the last.
     pub(crate) names: BTreeSet<QueueName>,
     pub(crate) ends: BTreeSet<Place>,
     /// Whether it depends on `DEFXMITQ`.
     pub(crate) uses_default: bool,
+    /// The `RNAME` and `RQMNAME` of the remote queues on the way, so that routes to different addresses are unequal.
+    addresses: Vec<(Option<QueueName>, Option<QueueManagerName>)>,
 }
 
 impl Route {
+    pub(crate) fn of(objects: &QueueManager, queue: &QueueName) -> Self {
+        Traffic::ToQueue(queue.clone()).route(objects)
+    }
+
     fn add_queue(&mut self, objects: &QueueManager, name: Option<&QueueName>) {
         let Some(name) = name.filter(|it| self.names.insert((*it).clone())) else {
             return;
@@ -220,14 +232,14 @@ impl Route {
                 self.ends.insert(Place::Topics);
             }
             Some(Queue::Alias(it)) => self.add_queue(objects, it.target.as_ref()),
-            Some(Queue::Remote(it)) if it.transmission_queue.is_some() => {
-                self.add_queue(objects, it.transmission_queue.as_ref())
+            Some(Queue::Remote(it)) => {
+                let (queue, manager) = (&it.remote_name, &it.remote_queue_manager);
+                self.addresses.push((queue.clone(), manager.clone()));
+                match &it.transmission_queue {
+                    Some(own) => self.add_queue(objects, Some(own)),
+                    None => self.add_address(objects, queue.as_ref(), manager.as_ref()),
+                }
             }
-            Some(Queue::Remote(it)) => self.add_address(
-                objects,
-                it.remote_name.as_ref(),
-                it.remote_queue_manager.as_ref(),
-            ),
             Some(Queue::Model(_)) => {}
             None => {
                 self.ends.insert(Place::Queue(name.clone()));

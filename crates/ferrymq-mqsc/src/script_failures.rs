@@ -146,11 +146,17 @@ impl ScriptFailures {
             // A MOVE may be unsafe only because of the messages from an earlier one, so the next round judges it.
             let mut targets = BTreeSet::new();
             found.retain(|position, _| {
-                let Some(Statement::MoveQueue { from, to, .. }) = script.get(position) else {
+                let Some(Statement::MoveQueue { from, .. }) = script.get(position) else {
                     return true;
                 };
                 let is_first = !targets.contains(from);
-                targets.insert(to);
+                targets.extend(
+                    intended
+                        .moves
+                        .get(position)
+                        .into_iter()
+                        .flat_map(|it| &it.names),
+                );
                 is_first
             });
             found.extend(dependents::premature_deletions(&script, &found).split_off(&next));
@@ -178,6 +184,7 @@ impl ScriptFailures {
             last,
             access,
             routes,
+            mut moves,
             mut interim,
             mut in_transit,
         } = Trial::run(
@@ -186,6 +193,7 @@ impl ScriptFailures {
             script,
             &BTreeSet::new(),
         );
+        moves.retain(|position, route| intended.moves.get(position) != Some(route));
         // The check before the run has dealt with the others, for example by making their stage one plan.
         interim.retain(|it, _| !intended.interim.contains_key(it));
         let interim = interim.into_iter().map(|((cause, _), text)| (cause, text));
@@ -218,6 +226,12 @@ impl ScriptFailures {
                 matches!(script.get(it), Some(Statement::ChangeAuthorities { .. }))
             }),
         );
+        found.extend(moves.into_keys().map(|it| {
+            (
+                it,
+                "the target of this MOVE does not lead where it was meant to".to_owned(),
+            )
+        }));
         for (position, target) in routes {
             if intended.queues.contains_key(&target) && !last.queues.contains_key(&target) {
                 found.insert(

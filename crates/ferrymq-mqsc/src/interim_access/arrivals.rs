@@ -80,14 +80,21 @@ impl<'a> Arrivals<'a> {
         }
         for (source, target) in std::mem::take(&mut self.moves) {
             let is_new = is_local(state, &source) && !is_local(self.before, &source);
-            let (source, target) = (Place::Queue(source), Place::Queue(target));
+            let source = Place::Queue(source);
             let mut origins = self.at(&source).cloned().unwrap_or_default();
             origins.extend((!is_new).then(|| [[source].into()].into()));
-            if origins.is_empty() {
-                self.add(&target, None);
-            }
-            for origin in &origins {
-                self.add(&target, Some(origin));
+            // With TYPE(ADD), the target can be an alias or a remote queue. A MOVE never publishes.
+            for end in Route::of(state, &target)
+                .ends
+                .iter()
+                .filter(|it| **it != Place::Topics)
+            {
+                if origins.is_empty() {
+                    self.add(end, None);
+                }
+                for origin in &origins {
+                    self.add(end, Some(origin));
+                }
             }
         }
         std::mem::take(&mut self.changed)
@@ -163,7 +170,7 @@ impl<'a> Arrivals<'a> {
         // The readers of a queue see its messages before they fail.
         Some(
             queue
-                .map(|it| Traffic::ToQueue(it).route(before))
+                .map(|it| Route::of(before, &it))
                 .into_iter()
                 .chain([own])
                 .collect(),

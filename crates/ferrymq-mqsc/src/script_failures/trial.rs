@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ferrymq_types::QueueName;
 
 use crate::restrictions::removes;
-use crate::routes::Traffic;
+use crate::routes::{Route, Traffic};
 use crate::{InterimAccess, Rehearsal, Statement, emptied_queue, runs_alone};
 
 pub(super) struct Trial<'a> {
@@ -13,6 +13,8 @@ pub(super) struct Trial<'a> {
     pub(super) access: InterimAccess<'a>,
     /// The names that each command adds to routes.
     pub(super) routes: Vec<(usize, QueueName)>,
+    /// Where each `MOVE` takes its messages.
+    pub(super) moves: BTreeMap<usize, Route>,
     /// The exposures on the way, by the command that causes each and the position at which it is found.
     pub(super) interim: BTreeMap<(usize, usize), String>,
     /// The commands that give messages a new reader on a queue which is emptied later.
@@ -33,7 +35,7 @@ impl<'a> Trial<'a> {
                 .iter()
                 .filter_map(|(position, it)| Some((emptied_queue(it)?, *position))),
         );
-        let mut in_transit = BTreeMap::new();
+        let (mut moves, mut in_transit) = (BTreeMap::new(), BTreeMap::new());
         let mut commands = script.iter().peekable();
         while let Some((&position, statement)) = commands.next() {
             let (previous, action) = (last.clone(), statement.action());
@@ -43,7 +45,9 @@ impl<'a> Trial<'a> {
             let mut is_transit = false;
             if let Statement::MoveQueue { from, to, .. } = statement {
                 access.note_move(from.clone(), to.clone());
-                is_transit = is_emptied_later(to);
+                let route = Route::of(last.queue_manager(), to);
+                is_transit = route.names.iter().any(is_emptied_later);
+                moves.insert(position, route);
             }
             let (previous, state, key) = (
                 previous.queue_manager(),
@@ -72,6 +76,7 @@ impl<'a> Trial<'a> {
             last,
             access,
             routes,
+            moves,
             interim,
             in_transit,
         }

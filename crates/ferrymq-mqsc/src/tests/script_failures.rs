@@ -238,6 +238,7 @@ fn regression_a_reader_who_keeps_an_alias_gets_only_its_usual_messages() {
     ] {
         for script in [
             "-MOVE QLOCAL(Q) TOQLOCAL(PAY.EU)",
+            "-MOVE QLOCAL(Q) TOQLOCAL(IN) TYPE(ADD)",
             "-DEFINE SUB(NEW) TOPICSTR('t') DEST(IN)",
             "-ALTER QALIAS(TO) TARGET(T) TARGTYPE(TOPIC)",
             "DEFINE QLOCAL(N) BOQNAME(Q);-ALTER QLOCAL(Q) BOQNAME(IN)",
@@ -340,6 +341,7 @@ fn regression_messages_do_not_pass_a_queue_whose_temporary_restriction_has_faile
     ] {
         for detour in [
             "-MOVE QLOCAL(PAY.EU) TOQLOCAL(TMP)",
+            "DEFINE QALIAS(VIA) TARGET(TMP);-MOVE QLOCAL(PAY.EU) TOQLOCAL(VIA) TYPE(ADD)",
             "-ALTER QALIAS(IN) TARGET(TMP);ALTER QALIAS(IN) TARGET(PAY.EU)",
         ] {
             check(&[(
@@ -357,4 +359,23 @@ fn regression_messages_do_not_pass_a_queue_whose_temporary_restriction_has_faile
         ),
         (earlier, &format!("!ALTER QMGR DESCR('a');{detour}")),
     ]);
+}
+
+#[test]
+fn regression_a_move_does_not_follow_a_route_that_was_to_change() {
+    let earlier = "DEFINE QLOCAL(Q);DEFINE QLOCAL(X) USAGE(XMITQ);DEFINE QREMOTE(R) RNAME(OLD) RQMNAME(X);\
+        DEFINE QALIAS(VIA) TARGET(R);DEFINE QREMOTE(FAR) RNAME(Q) RQMNAME(OTHER)";
+    check(
+        &[
+            "!ALTER QALIAS(IN) TARGET('pay-slips');-MOVE QLOCAL(Q) TOQLOCAL(IN) TYPE(ADD)",
+            "!ALTER QREMOTE(R) RNAME(NEW);-MOVE QLOCAL(Q) TOQLOCAL(R) TYPE(ADD)",
+            "!ALTER QREMOTE(R) RNAME(NEW);-MOVE QLOCAL(Q) TOQLOCAL(VIA) TYPE(ADD)",
+            "!DELETE QREMOTE(R);DEFINE QLOCAL(R);-MOVE QLOCAL(Q) TOQLOCAL(R) TYPE(ADD)",
+            "!ALTER QMGR DEFXMITQ(X);-MOVE QLOCAL(Q) TOQLOCAL(FAR) TYPE(ADD)",
+            "!ALTER QREMOTE(R) DESCR('a');MOVE QLOCAL(Q) TOQLOCAL(R) TYPE(ADD)",
+            "!ALTER QREMOTE(R) RNAME(NEW);MOVE QLOCAL(Q) TOQLOCAL(IN) TYPE(ADD)",
+            "MOVE QLOCAL(Q) TOQLOCAL(R) TYPE(ADD);!ALTER QREMOTE(R) RNAME(NEW)",
+        ]
+        .map(|it| (earlier, it)),
+    );
 }

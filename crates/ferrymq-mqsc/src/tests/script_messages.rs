@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_objects::{KeptObject, Queue, QueueManager, Target};
-use ferrymq_types::{QueueName, ReasonCode};
+use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
 use proptest::prelude::Rng as _;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 
@@ -47,6 +47,8 @@ MOVE QLOCAL(SECRET) TOQLOCAL(N) TYPE(ADD)
 MOVE QLOCAL(N) TOQLOCAL('q-1') TYPE(ADD)
 MOVE QLOCAL('q-1') TOQLOCAL(N) TYPE(ADD)
 MOVE QLOCAL(Y) TOQLOCAL(X) TYPE(ADD)
+MOVE QLOCAL(SECRET) TOQLOCAL(IN) TYPE(ADD)
+MOVE QLOCAL(SECRET) TOQLOCAL(R) TYPE(ADD)
 ALTER QALIAS(TO) TARGET('q-1')
 ALTER QALIAS(TO) TARGET(R)
 ALTER SUB(S) DEST('q-1')
@@ -82,6 +84,23 @@ fn names(objects: &QueueManager) -> impl Iterator<Item = &QueueName> {
         .queues
         .keys()
         .filter(|it| !it.as_str().starts_with("SYSTEM."))
+}
+
+/// The local queue on which a put ends.
+fn end_of(
+    objects: &QueueManager,
+    queue: &QueueName,
+    manager: Option<&QueueManagerName>,
+) -> Option<QueueName> {
+    let (Target::Local(it)
+    | Target::Remote {
+        transmission_queue: it,
+        ..
+    }) = objects.resolve_for_output(queue, manager).ok()?.target
+    else {
+        return None;
+    };
+    Some(it.base.name.clone())
 }
 
 #[derive(Clone)]
@@ -130,35 +149,19 @@ impl World {
         self.messages
             .retain(|it, _| objects.queues.contains_key(it));
         for (message, queue, manager) in puts {
-            let target = queue
-                .and_then(|it| objects.resolve_for_output(&it, manager.as_ref()).ok())
-                .map(|it| it.target);
-            if let Some(
-                Target::Local(it)
-                | Target::Remote {
-                    transmission_queue: it,
-                    ..
-                },
-            ) = target
-            {
-                self.messages
-                    .entry(it.base.name.clone())
-                    .or_default()
-                    .insert(message);
+            if let Some(end) = queue.and_then(|it| end_of(objects, &it, manager.as_ref())) {
+                self.messages.entry(end).or_default().insert(message);
             }
         }
     }
 
     fn run(&mut self, statement: &Statement) -> Result<(), ReasonCode> {
         if let Statement::MoveQueue { from, to, .. } = statement {
-            if ![from, to]
-                .iter()
-                .all(|it| self.objects().queues.contains_key(*it))
-            {
-                return Err(ReasonCode::UNKNOWN_OBJECT_NAME);
-            }
+            let to = end_of(self.objects(), to, None)
+                .filter(|_| self.objects().queues.contains_key(from))
+                .ok_or(ReasonCode::UNKNOWN_OBJECT_NAME)?;
             let moved = self.messages.remove(from).unwrap_or_default();
-            self.messages.entry(to.clone()).or_default().extend(moved);
+            self.messages.entry(to).or_default().extend(moved);
         } else {
             self.definitions
                 .apply(statement.action().unwrap())

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use ferrymq_mqsc::{Statement, parse, purged_queue};
-use ferrymq_objects::{DeleteKind, ObjectKind};
+use ferrymq_mqsc::{Rehearsal, Statement, parse, purged_queue, queues_on_route};
+use ferrymq_objects::{DeleteKind, ObjectKind, QueueManager};
 use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
 use serde::{Deserialize, Serialize};
 use tracing::{info, warn};
@@ -19,6 +19,9 @@ pub(super) struct Moves {
     unfinished: BTreeSet<(String, String)>,
     /// Of those that have begun since the scripts last ran to their end.
     targets: BTreeSet<String>,
+    /// The queues to which any of these targets led, as an alias or remote queue. The script may have deleted that since.
+    #[serde(default)]
+    behind_targets: BTreeSet<String>,
 }
 
 impl Moves {
@@ -27,13 +30,24 @@ impl Moves {
     }
 
     /// Takes the first command of the next stage, and gives an unfinished `MOVE` its `TYPE(ADD)`. Returns the source if it moves messages.
-    pub(super) fn before(&mut self, command: &mut String) -> Option<String> {
+    pub(super) fn before(
+        &mut self,
+        host: &Host,
+        name: &QueueManagerName,
+        command: &mut String,
+    ) -> Option<String> {
         let Ok(Statement::MoveQueue { from, to, add }) = parse(command) else {
             return None;
         };
         let queues = (from.to_string(), to.to_string());
         let add = add || self.unfinished.contains(&queues);
         add.then(|| {
+            if let Some(objects) = host.metadata().definitions().queue_managers.get(name) {
+                let others = queues_on_route(objects, &to)
+                    .into_iter()
+                    .filter(|it| *it != to);
+                self.behind_targets.extend(others.map(|it| it.to_string()));
+            }
             *command = Statement::MoveQueue { from, to, add }.to_string();
             self.unfinished.insert(queues.clone());
             self.targets.insert(queues.1);
@@ -61,6 +75,9 @@ impl Moves {
                 self.unfinished.remove(&queues);
             }
         }
+        if self.unfinished.is_empty() {
+            self.behind_targets.clear();
+        }
     }
 
     /// From position `next` on, drops `CLEAR` and `PURGE` for the remembered queues, and for a source after its `MOVE`. That may still
@@ -76,15 +93,14 @@ impl Moves {
             .unfinished
             .iter()
             .flat_map(|(from, to)| [from, to])
-            .chain(&self.targets);
+            .chain(&self.targets)
+            .chain(&self.behind_targets);
         let mut spared = BTreeSet::from_iter(remembered.flat_map(|it| QueueName::new(it)));
         // Another node may have begun any of the moves.
-        if host.is_replicated(name) {
-            for statement in commands.iter().flat_map(|it| parse(it)) {
-                if let Statement::MoveQueue { from, to, .. } = statement {
-                    spared.extend([from, to]);
-                }
-            }
+        if host.is_replicated(name)
+            && let Some(objects) = host.metadata().definitions().queue_managers.get(name)
+        {
+            spared.extend(queues_of_moves(objects, commands));
         }
         for (position, command) in commands.iter_mut().enumerate() {
             match parse(command) {
@@ -99,6 +115,23 @@ impl Moves {
             }
         }
     }
+}
+
+/// The source of each `MOVE`, and the queues to which its target leads now or when it runs.
+fn queues_of_moves(objects: &QueueManager, commands: &[String]) -> BTreeSet<QueueName> {
+    let (mut state, mut pending, mut found) = (Rehearsal::of(objects), Vec::new(), BTreeSet::new());
+    for statement in commands.iter().flat_map(|it| parse(it)) {
+        pending.extend(statement.action());
+        if let Statement::MoveQueue { from, to, .. } = statement {
+            for action in pending.drain(..) {
+                drop(state.apply(action));
+            }
+            found.insert(from);
+            found.extend(queues_on_route(objects, &to));
+            found.extend(queues_on_route(state.queue_manager(), &to));
+        }
+    }
+    found
 }
 
 /// Whether a queue is known to be empty or gone.
@@ -191,6 +224,30 @@ pub(super) fn omit(command: &mut String) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn regression_the_queues_of_a_move_include_those_behind_its_target() {
+        let mut before = Rehearsal::new();
+        before
+            .apply(
+                parse("DEFINE QALIAS(IN) TARGET(OLD)")
+                    .unwrap()
+                    .action()
+                    .unwrap(),
+            )
+            .unwrap();
+        let script = [
+            "ALTER QALIAS(IN) TARGET(R)",
+            "DEFINE QREMOTE(R) RNAME(FAR) RQMNAME(QM9) XMITQ(X)",
+            "MOVE QLOCAL(A) TOQLOCAL(IN) TYPE(ADD)",
+            "ALTER QALIAS(IN) TARGET(LATER)",
+        ];
+        let found = queues_of_moves(before.queue_manager(), &script.map(str::to_owned));
+        assert_eq!(
+            Vec::from_iter(found.iter().map(QueueName::as_str)),
+            ["A", "IN", "OLD", "R", "X"]
+        );
+    }
 
     #[test]
     fn another_replica_gets_only_the_commands_that_are_safe_to_run_late() {

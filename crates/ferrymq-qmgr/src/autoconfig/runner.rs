@@ -353,7 +353,11 @@ impl<'a> Runner<'a> {
     async fn run_next_stage(&mut self) -> Result<Result<StageResult, Failure>, RunError> {
         let (local, mut moves_messages) = (self.server.queue_managers().local(self.name), false);
         if let Some(first) = self.commands.get_mut(self.progress.next) {
-            if let Some(source) = self.progress.moves.before(first) {
+            if let Some(source) = self
+                .progress
+                .moves
+                .before(self.server.host(), self.name, first)
+            {
                 moves_messages = !is_drained(local.as_ref(), &source).await;
             }
             if let Ok(Statement::StopChannel { name, .. }) = parse(first)

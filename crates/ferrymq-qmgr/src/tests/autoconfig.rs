@@ -1,5 +1,7 @@
 //! Startup scripts: their definitions are one entry of the log, with the result of running them one by one.
 
+mod moves;
+
 use std::collections::BTreeMap;
 
 use ferrymq_mqsc::export;
@@ -120,52 +122,6 @@ async fn members_that_start_together_all_apply_their_script() {
 }
 
 #[tokio::test]
-async fn regression_what_a_move_leaves_behind_is_not_purged() {
-    let script = [
-        "MOVE QLOCAL(A) TOQLOCAL(B)",
-        "CLEAR QLOCAL(A)",
-        "DELETE QLOCAL(A) PURGE",
-    ];
-    for (messages, refused) in [
-        (vec![(0, "A")], vec![]),
-        (vec![(0, "A"), (0, "A")], vec![0, 2]),
-        (vec![(0, "A"), (0, "B")], vec![0, 2]),
-        (vec![(1, "A")], vec![2]),
-    ] {
-        let rig = Rig::uniform("DEFINE QLOCAL(A)\nDEFINE QLOCAL(B) MAXDEPTH(1)").await;
-        for (index, queue) in &messages {
-            assert_eq!(fill(&rig, *index, queue).await, 0);
-        }
-        assert_eq!(run(&rig, &script).await, refused, "{messages:?}");
-        rig.stop().await;
-    }
-}
-
-#[tokio::test]
-async fn regression_both_queues_of_an_unfinished_move_keep_their_messages() {
-    let rig = Rig::start().await;
-    for _ in 0..2 {
-        assert_eq!(fill(&rig, 0, "PRIVATE").await, 0);
-    }
-    let mut script = [
-        "ALTER QLOCAL(Q) MAXDEPTH(1)",
-        "CLEAR QLOCAL(Q)",
-        "MOVE QLOCAL(PRIVATE) TOQLOCAL(Q)",
-    ];
-    assert_eq!(run(&rig, &script).await, [2]);
-    assert_eq!(run(&rig, &[]).await, [0; 0]);
-    assert_eq!(run(&rig, &["DELETE QLOCAL(PRIVATE) PURGE"]).await, [0]);
-    script[0] = "ALTER QLOCAL(Q) MAXDEPTH(2)";
-    assert_eq!(run(&rig, &script).await, [0; 0]);
-    assert_eq!(rig.drain("Q").await.len(), 2);
-
-    assert_eq!(fill(&rig, 0, "Q").await, 0);
-    assert_eq!(run(&rig, &script).await, [0; 0]);
-    assert_eq!(rig.drain("Q").await.len(), 0);
-    rig.stop().await;
-}
-
-#[tokio::test]
 async fn regression_a_queue_that_a_script_shares_keeps_the_messages_of_another_member() {
     let rig = Rig::uniform("").await;
     let scripts = [
@@ -222,31 +178,6 @@ async fn regression_a_script_does_not_delete_a_queue_that_another_member_fills_m
     };
     let (refused, ()) = tokio::join!(Box::pin(run(&rig, &commands)), Box::pin(interfere));
     assert_eq!((refused, depth(&rig, 1, "A").await), (vec![1], Some(1)));
-    rig.stop().await;
-}
-
-#[tokio::test]
-async fn regression_no_purge_follows_a_move_with_a_misspelt_source() {
-    let rig = Rig::start().await;
-    assert_eq!(fill(&rig, 0, "PRIVATE").await, 0);
-    let script = [
-        "MOVE QLOCAL(PRIVAT) TOQLOCAL(Q)",
-        "CLEAR QLOCAL(PRIVATE)",
-        "DELETE QLOCAL(PRIVATE) PURGE",
-    ];
-    // The second time, the target is not empty.
-    for _ in 0..2 {
-        assert_eq!(run(&rig, &script).await, [0, 2]);
-        assert_eq!(depth(&rig, 0, "PRIVATE").await, Some(1));
-        assert_eq!(fill(&rig, 0, "Q").await, 0);
-    }
-    let finished = [
-        "MOVE QLOCAL(OLD) TOQLOCAL(Q)",
-        "DELETE QLOCAL(OLD) PURGE",
-        script[1],
-    ];
-    assert_eq!(run(&rig, &finished).await, [0, 1]);
-    assert_eq!(depth(&rig, 0, "PRIVATE").await, Some(0));
     rig.stop().await;
 }
 

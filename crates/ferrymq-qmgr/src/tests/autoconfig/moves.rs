@@ -1,0 +1,114 @@
+//! A `MOVE` in a startup script, and the purges around it.
+
+use super::{Rig, depth, fill, refusals, run};
+
+#[tokio::test]
+async fn regression_what_a_move_leaves_behind_is_not_purged() {
+    let script = [
+        "MOVE QLOCAL(A) TOQLOCAL(B)",
+        "CLEAR QLOCAL(A)",
+        "DELETE QLOCAL(A) PURGE",
+    ];
+    for (messages, refused) in [
+        (vec![(0, "A")], vec![]),
+        (vec![(0, "A"), (0, "A")], vec![0, 2]),
+        (vec![(0, "A"), (0, "B")], vec![0, 2]),
+        (vec![(1, "A")], vec![2]),
+    ] {
+        let rig = Rig::uniform("DEFINE QLOCAL(A)\nDEFINE QLOCAL(B) MAXDEPTH(1)").await;
+        for (index, queue) in &messages {
+            assert_eq!(fill(&rig, *index, queue).await, 0);
+        }
+        assert_eq!(run(&rig, &script).await, refused, "{messages:?}");
+        rig.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn regression_both_queues_of_an_unfinished_move_keep_their_messages() {
+    let rig = Rig::start().await;
+    for _ in 0..2 {
+        assert_eq!(fill(&rig, 0, "PRIVATE").await, 0);
+    }
+    let mut script = [
+        "ALTER QLOCAL(Q) MAXDEPTH(1)",
+        "CLEAR QLOCAL(Q)",
+        "MOVE QLOCAL(PRIVATE) TOQLOCAL(Q)",
+    ];
+    assert_eq!(run(&rig, &script).await, [2]);
+    assert_eq!(run(&rig, &[]).await, [0; 0]);
+    assert_eq!(run(&rig, &["DELETE QLOCAL(PRIVATE) PURGE"]).await, [0]);
+    script[0] = "ALTER QLOCAL(Q) MAXDEPTH(2)";
+    assert_eq!(run(&rig, &script).await, [0; 0]);
+    assert_eq!(rig.drain("Q").await.len(), 2);
+
+    assert_eq!(fill(&rig, 0, "Q").await, 0);
+    assert_eq!(run(&rig, &script).await, [0; 0]);
+    assert_eq!(rig.drain("Q").await.len(), 0);
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn regression_no_purge_follows_a_move_with_a_misspelt_source() {
+    let rig = Rig::start().await;
+    assert_eq!(fill(&rig, 0, "PRIVATE").await, 0);
+    let script = [
+        "MOVE QLOCAL(PRIVAT) TOQLOCAL(Q)",
+        "CLEAR QLOCAL(PRIVATE)",
+        "DELETE QLOCAL(PRIVATE) PURGE",
+    ];
+    // The second time, the target is not empty.
+    for _ in 0..2 {
+        assert_eq!(run(&rig, &script).await, [0, 2]);
+        assert_eq!(depth(&rig, 0, "PRIVATE").await, Some(1));
+        assert_eq!(fill(&rig, 0, "Q").await, 0);
+    }
+    let finished = [
+        "MOVE QLOCAL(OLD) TOQLOCAL(Q)",
+        "DELETE QLOCAL(OLD) PURGE",
+        script[1],
+    ];
+    assert_eq!(run(&rig, &finished).await, [0, 1]);
+    assert_eq!(depth(&rig, 0, "PRIVATE").await, Some(0));
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn regression_the_queue_behind_the_alias_of_an_unfinished_move_keeps_its_messages() {
+    let rig = Rig::start().await;
+    for _ in 0..2 {
+        assert_eq!(fill(&rig, 0, "PRIVATE").await, 0);
+    }
+    let mut script = [
+        "ALTER QLOCAL(Q) MAXDEPTH(1)",
+        "CLEAR QLOCAL(Q)",
+        "DEFINE QALIAS(VIA) TARGET(Q)",
+        "MOVE QLOCAL(PRIVATE) TOQLOCAL(VIA) TYPE(ADD)",
+        "DELETE QALIAS(VIA)",
+    ];
+    assert_eq!(run(&rig, &script).await, [3]);
+    script[0] = "ALTER QLOCAL(Q) MAXDEPTH(2)";
+    for expected in [2, 0] {
+        assert_eq!(run(&rig, &script).await, [0; 0]);
+        assert_eq!(depth(&rig, 0, "Q").await, Some(expected));
+    }
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn regression_a_move_or_clear_names_the_queue_that_is_not_local() {
+    let rig = Rig::start().await;
+    assert_eq!(run(&rig, &["DEFINE QALIAS(VIA) TARGET(Q)"]).await, [0; 0]);
+    for command in [
+        "CLEAR QLOCAL(VIA)",
+        "MOVE QLOCAL(VIA) TOQLOCAL(Q)",
+        "MOVE QLOCAL(Q) TOQLOCAL(VIA)",
+    ] {
+        assert_eq!(
+            refusals(&rig, 0, &[command], false).await[&0].lines,
+            ["AMQ8151E: FerryMQ object VIA has a different type: QALIAS. Name a local queue."],
+            "{command}"
+        );
+    }
+    rig.stop().await;
+}
