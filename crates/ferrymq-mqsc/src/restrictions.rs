@@ -9,12 +9,13 @@ use std::sync::OnceLock;
 
 use ferrymq_objects::{
     Action, AuthorityChange, AuthorityObject, AuthorityProfile, ChannelRule, KeptKind, KeptName,
-    ObjectKind, Queue, QueueManager, UserSource,
+    ObjectKind, Queue, QueueManager, Usage, UserSource,
 };
 use ferrymq_types::{ChannelName, QueueName, ReasonCode, mqrccf};
 
 use crate::admission::{CHANNEL_IDENTITY, CHANNEL_LIMITS};
 use crate::lex::{Clause, lex};
+use crate::routes::{queues_on_route, sent_queue};
 use crate::script_guard::not_run;
 use crate::{Answer, Rehearsal, Statement, parse};
 pub(crate) use removals::removes;
@@ -147,6 +148,9 @@ impl Restrictions {
         };
         let is_unknown = UNKNOWN.contains(&reason);
         let is_other_kind = reason == mqrccf::OBJECT_WRONG_TYPE;
+        if self.redirects_move(objects, &clauses) && !is_valid(objects, command) {
+            return true;
+        }
         let deletes_object = matches!(parse(command), Ok(Statement::Delete { .. }));
         if deletes_object || !controls_access(command) || is_for_clients(&clauses) {
             // A deletion with a syntax error never runs, so no answer to it can withhold other commands.
@@ -226,6 +230,42 @@ impl Restrictions {
         }
     }
 
+    /// Whether the clauses change a remote queue or sender through which a `MOVE` sends its messages. An unknown name may be a misspelling of one.
+    fn redirects_move(&self, objects: &QueueManager, clauses: &[Clause]) -> bool {
+        let (Some((verb, name)), Some(noun)) = (subject(clauses), clauses.get(1)) else {
+            return false;
+        };
+        let has = |words: &[&str]| {
+            clauses
+                .iter()
+                .any(|it| words.contains(&it.keyword.as_str()))
+        };
+        let queue = match noun.keyword.as_str() {
+            _ if !(verb.starts_with("ALT") || has(&["REPLACE"])) || is_for_clients(clauses) => {
+                return false;
+            }
+            "CHL" | "CHANNEL" => ChannelName::new(name)
+                .ok()
+                .and_then(|it| sent_queue(objects, &it)),
+            "QR" | "QREMOTE" => QueueName::new(name).ok(),
+            _ => return false,
+        };
+        let summary = self.summary();
+        let may_be_misspelt = verb.starts_with("ALT")
+            && has(&["CONNAME", "RNAME", "RQMNAME", "XMITQ"])
+            && !(exists(objects, name) || summary.settled.contains(name));
+        let leaves = |name: &QueueName| match objects.queues.get(name) {
+            Some(Queue::Local(it)) => it.usage == Usage::Transmission,
+            other => matches!(other, Some(Queue::Remote(_))),
+        };
+        let mut passed = summary
+            .moved
+            .iter()
+            .flat_map(|(_, to)| queues_on_route(objects, to))
+            .filter(leaves);
+        passed.any(|it| may_be_misspelt || Some(it) == queue)
+    }
+
     /// If `command` is a deletion that fails with `reason`, the commands that would then open its object by removing records.
     /// Returns their positions, and the answer to give in place of running them.
     #[must_use]
@@ -266,6 +306,11 @@ impl Restrictions {
             summary
         })
     }
+}
+
+fn is_valid(objects: &QueueManager, command: &str) -> bool {
+    let action = parse(command).ok().and_then(|it| it.action());
+    action.is_some_and(|it| Rehearsal::of(objects).apply(it).is_ok())
 }
 
 /// Whether a deletion that fails with `reason` has found its object.
@@ -429,6 +474,43 @@ mod tests {
             .apply(statement.action().unwrap())
             .map(drop)
             .map_err(|it| it.reason())
+    }
+
+    #[test]
+    fn regression_an_invalid_change_of_address_counts_if_a_move_would_use_the_old_one() {
+        let mut before = Rehearsal::new();
+        for command in [
+            "DEFINE QLOCAL(X) USAGE(XMITQ)",
+            "DEFINE QREMOTE(R) RNAME(A) RQMNAME(X)",
+            "DEFINE CHANNEL(C) CHLTYPE(SDR) CONNAME('old') XMITQ(X)",
+            "DEFINE CHANNEL(OTHER) CHLTYPE(SDR) CONNAME('old') XMITQ(Y)",
+        ] {
+            run(&mut before, command).unwrap();
+        }
+        for (command, targets) in [
+            (
+                "ALTER CHANNEL(C) CHLTYPE(SDR) CONNAME('new') BATCHSZ(X)",
+                "RX",
+            ),
+            ("ALTER CHANNEL(C) CHLTYPE(SDR) CONAME('new')", "RX"),
+            ("ALTER CHANNEL(TYPO) CHLTYPE(SDR) CONNAME('new')", "RX"),
+            ("DEFINE QREMOTE(R) RNAME(B) RQMNAM(X) REPLACE", "R"),
+            ("DEFINE QREMOTE(R) RNAME(A) RQMNAME(X)", ""),
+            ("ALTER CHANNEL(OTHER) CHLTYPE(SDR) CONAME('new')", ""),
+        ] {
+            let (reason, objects) = (
+                run(&mut before, command).unwrap_err(),
+                before.queue_manager(),
+            );
+            let missed = "LRX".chars().filter(|target| {
+                let script = [
+                    command.to_owned(),
+                    format!("MOVE QLOCAL(A) TOQLOCAL({target}) TYPE(ADD)"),
+                ];
+                Restrictions::new(objects, &script).is_missed(objects, command, reason)
+            });
+            assert_eq!(String::from_iter(missed), targets, "{command}");
+        }
     }
 
     #[test]

@@ -25,14 +25,51 @@ pub(super) fn of_old_routes(
             retargets.extend(old.target.as_ref().zip(new.target.as_ref()));
         }
     }
-    let served = BTreeSet::from_iter(last.channels.keys().filter_map(|it| sent_queue(last, it)));
+    let mut stopped = BTreeSet::new();
+    for statement in script.values() {
+        if let Statement::StopChannel { name, .. } = statement {
+            stopped.insert(name);
+        } else if let Statement::StartChannel { name, .. } = statement {
+            stopped.remove(name);
+        }
+    }
+    let runs =
+        |channel: &ChannelName| last.channels.contains_key(channel) && !stopped.contains(channel);
+    let served = BTreeSet::from_iter(
+        last.channels
+            .keys()
+            .filter(|it| runs(it))
+            .filter_map(|it| sent_queue(last, it)),
+    );
     let abandoned =
         |channel: &ChannelName| sent_queue(before, channel).filter(|it| !served.contains(it));
     let needed = |statement: &Statement| {
         if let Statement::MoveQueue { from, to, .. } = statement {
             retargets.contains(&(from, to)).then(|| from.clone())
         } else if let Statement::StopChannel { name, .. } = statement {
-            abandoned(name).filter(|_| !last.channels.contains_key(name))
+            abandoned(name).filter(|_| !runs(name))
+        } else if let Statement::Alter {
+            kind,
+            name,
+            attributes,
+            ..
+        }
+        | Statement::Define {
+            kind,
+            name,
+            attributes,
+            replace: true,
+            ..
+        } = statement
+        {
+            let new = QueueName::new(
+                attributes
+                    .get("XMITQ")
+                    .filter(|_| kind.is_channel())?
+                    .as_str()?,
+            )
+            .ok();
+            abandoned(&ChannelName::new(name).ok()?).filter(|old| Some(old) != new.as_ref())
         } else if let Statement::Delete { kind, name, .. } = statement {
             if kind.class() == ObjectClass::Channel {
                 return abandoned(&ChannelName::new(name).ok()?);

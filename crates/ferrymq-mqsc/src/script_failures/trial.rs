@@ -42,11 +42,11 @@ impl<'a> Trial<'a> {
             apply(&mut last, statement, forced.contains(&position));
             let is_emptied_later =
                 |queue: &QueueName| emptied.get(queue).is_some_and(|it| *it > position);
-            let mut is_transit = false;
+            let mut filled = Vec::new();
             if let Statement::MoveQueue { from, to, .. } = statement {
                 access.note_move(from.clone(), to.clone());
                 let route = Route::of(last.queue_manager(), to);
-                is_transit = route.names.iter().any(is_emptied_later);
+                filled.extend(route.names.clone());
                 moves.insert(position, route);
             }
             let (previous, state, key) = (
@@ -58,12 +58,14 @@ impl<'a> Trial<'a> {
             for traffic in key.iter().flat_map(|it| Traffic::of(previous, state, it)) {
                 let [old, new] = [previous, state].map(|it| traffic.route(it).names);
                 let added = Vec::from_iter(new.difference(&old).cloned());
-                is_transit |= added.iter().any(is_emptied_later);
+                filled.extend(added.clone());
                 routes.extend(added.into_iter().map(|it| (position, it)));
             }
-            if is_transit {
-                in_transit.extend(access.reader_added_by(position).map(|it| (position, it)));
-            }
+            let reader = filled
+                .into_iter()
+                .filter(is_emptied_later)
+                .find_map(|it| access.any_new_reader(state, &it));
+            in_transit.extend(reader.map(|it| (position, it)));
             let ends_stage =
                 runs_alone(statement) || commands.peek().is_some_and(|(_, it)| runs_alone(it));
             // The removals of records in a stage are judged together, because refusing one could keep a partner admitted.

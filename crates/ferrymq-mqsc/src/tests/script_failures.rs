@@ -295,6 +295,9 @@ fn regression_a_route_that_cannot_change_keeps_its_queue_and_sender() {
     let rest = "-ALTER QREMOTE(R) XMITQ(X);-STOP CHANNEL(CY);-DELETE CHANNEL(CY);-DELETE QLOCAL(Y)";
     check(&[
         &rest.replacen('-', "!", 1),
+        "!ALTER QREMOTE(R) XMITQ(X);-STOP CHANNEL(CY);STOP CHANNEL(CX);ALTER CHANNEL(CY) CHLTYPE(SDR) HBINT(1)",
+        "!ALTER QREMOTE(R) XMITQ(X);STOP CHANNEL(CY);-ALTER CHANNEL(CY) CHLTYPE(SDR) XMITQ(X);START CHANNEL(CY)",
+        &format!("!ALTER QREMOTE(R) XMITQ(X);-{} REPLACE", sender("CY", "b", "X")),
         &format!("!DELETE CHANNEL(CX);{};{rest}", sender("CX", "c", "X")),
         &format!("!DELETE CHANNEL(CX);{};{rest}", sender("NEXT", "c", "X")),
         &format!("!DELETE CHANNEL(CX);{};{}", sender("NEXT", "a,standby", "X"), rest.replace('-', "")),
@@ -326,7 +329,7 @@ fn regression_an_object_that_somebody_else_has_deleted_withholds_nothing() {
 
 #[test]
 fn regression_messages_do_not_pass_a_queue_whose_temporary_restriction_has_failed() {
-    let earlier = "DEFINE QLOCAL(TMP);SET AUTHREC PROFILE('T*') # AUTHADD(GET)";
+    let earlier = "DEFINE QLOCAL(TMP);DEFINE QALIAS(VIA) TARGET(TMP);SET AUTHREC PROFILE('T*') # AUTHADD(GET)";
     let block = "SET CHLAUTH(A) TYPE(BLOCKUSER) USERLIST('eve')";
     for (restriction, end) in [
         (
@@ -341,13 +344,17 @@ fn regression_messages_do_not_pass_a_queue_whose_temporary_restriction_has_faile
     ] {
         for detour in [
             "-MOVE QLOCAL(PAY.EU) TOQLOCAL(TMP)",
-            "DEFINE QALIAS(VIA) TARGET(TMP);-MOVE QLOCAL(PAY.EU) TOQLOCAL(VIA) TYPE(ADD)",
+            "-MOVE QLOCAL(PAY.EU) TOQLOCAL(VIA) TYPE(ADD)",
             "-ALTER QALIAS(IN) TARGET(TMP);ALTER QALIAS(IN) TARGET(PAY.EU)",
         ] {
-            check(&[(
-                earlier,
-                &format!("!{restriction};{detour};MOVE QLOCAL(TMP) TOQLOCAL(PAY.EU);{end}"),
-            )]);
+            for first in ["", "MOVE QLOCAL('pay-slips') TOQLOCAL(TMP);"] {
+                check(&[(
+                    earlier,
+                    &format!(
+                        "{first}!{restriction};{detour};MOVE QLOCAL(TMP) TOQLOCAL(PAY.EU);{end}"
+                    ),
+                )]);
+            }
         }
     }
     let detour =
