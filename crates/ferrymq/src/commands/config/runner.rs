@@ -276,7 +276,7 @@ fn refusal(answer: &RunMqscResponse) -> (ReasonCode, String) {
 /// Those that are about messages.
 fn show_warnings(invocation: &Invocation, lines: &[String]) {
     for line in lines {
-        if ["FMQ8304W", "FMQ8307W", "FMQ8314W"]
+        if ["FMQ8304W", "FMQ8307W", "FMQ8314W", "FMQ8318W", "FMQ9760W"]
             .iter()
             .any(|id| line.starts_with(id))
         {
