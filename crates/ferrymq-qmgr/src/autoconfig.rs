@@ -1,6 +1,7 @@
 //! Scripts of MQSC that are run at each start of a queue manager, so that its definitions can be files that somebody else brings.
 
 mod channels;
+mod failover;
 mod first_start;
 mod moves;
 mod progress_file;
@@ -27,7 +28,9 @@ use crate::commands::CommandServer;
 use crate::commands::stages::{Refusal, Rules};
 use crate::commands::{self, FailedCommand, ScriptReport};
 use crate::error::RunError;
+use crate::host::Host;
 use crate::node::Node;
+use crate::replication::FirstRole;
 use runner::{Runner, Scripts};
 
 /// Longest script, in bytes.
@@ -93,26 +96,43 @@ pub(crate) async fn run(server: &Arc<CommandServer>) -> Result<(), RunError> {
             error!(id = "FMQ9112E", qmgr = %name, "{text}");
             return Err(RunError::Config(text));
         }
-        let is_unfinished = |it: &Scripts| it.were_interrupted(host, &name);
-        if host.is_replicated(&name)
-            && [Scripts::FirstStart, Scripts::EachStart]
-                .iter()
-                .any(is_unfinished)
-        {
+        if host.is_replicated(&name) && were_interrupted(host, &name) {
             host.tasks().spawn(run_on_replicas(server.clone(), name));
         }
     }
     Ok(())
 }
 
-/// Runs [`run_on_replicas`] for each name that arrives, until the node ends.
-pub(crate) async fn follow_takeovers(
+fn were_interrupted(host: &Host, name: &QueueManagerName) -> bool {
+    [Scripts::FirstStart, Scripts::EachStart]
+        .iter()
+        .any(|it| it.were_interrupted(host, name))
+}
+
+/// Runs the scripts of each replica that becomes active, until the node ends.
+pub(crate) async fn follow_roles(
     server: Arc<CommandServer>,
-    mut names: UnboundedReceiver<QueueManagerName>,
+    mut roles: UnboundedReceiver<FirstRole>,
 ) {
     let host = server.host();
-    while let Some(Some(name)) = host.shutdown().run_until_cancelled(names.recv()).await {
-        host.tasks().spawn(run_on_replicas(server.clone(), name));
+    while let Some(Some(role)) = host.shutdown().run_until_cancelled(roles.recv()).await {
+        match role {
+            FirstRole::Active(name) => {
+                drop(host.tasks().spawn(run_on_replicas(server.clone(), name)))
+            }
+            FirstRole::Standby(name) => warn_if_waiting(&server, &name),
+        }
+    }
+}
+
+fn warn_if_waiting(server: &CommandServer, name: &QueueManagerName) {
+    let host = server.host();
+    let has_scripts = host.is_configured(name) && !host.config().autoconfig.mqsc.is_empty();
+    if has_scripts && !were_interrupted(host, name) && !server.is_autoconfig_claimed(name) {
+        warn!(
+            id = "FMQ9113W", qmgr = %name,
+            "the startup scripts have not run, because another replica is active; to run them, use `ferrymq replica switch {name} --to {}`", host.config().node.name
+        );
     }
 }
 

@@ -303,8 +303,8 @@ pub(crate) async fn assemble(
             return Err(RunError::Config(cause));
         }
     };
-    let (first_takeovers, taken_over) = mpsc::unbounded_channel();
-    let replication = Arc::new(Replication::new(queue_managers.clone(), first_takeovers));
+    let (first_roles, new_roles) = mpsc::unbounded_channel();
+    let replication = Arc::new(Replication::new(queue_managers.clone(), first_roles));
     let node = Node::start(security.clone(), replication.clone());
     host.tasks().spawn(balancing::run(replication.clone()));
     let server = Arc::new(CommandServer::new(security, replication));
@@ -312,7 +312,7 @@ pub(crate) async fn assemble(
     host.tasks()
         .spawn(member_tasks::run(server.replication().clone()));
     host.tasks()
-        .spawn(autoconfig::follow_takeovers(server.clone(), taken_over));
+        .spawn(autoconfig::follow_roles(server.clone(), new_roles));
     host.tasks()
         .spawn(commands::receivers::maintain(server.clone()));
     // An older release must not start at all: it could build a new replica, take over, and drop the newer fields.

@@ -1,9 +1,9 @@
-//! Keeps a startup script from discarding messages after an unfinished `MOVE` or a failover.
+//! Keeps a startup script from discarding messages after an unfinished `MOVE`.
 
 use std::collections::BTreeSet;
 
 use ferrymq_mqsc::{Rehearsal, Statement, parse, purged_queue, queues_on_route};
-use ferrymq_objects::{DeleteKind, ObjectKind, QueueManager};
+use ferrymq_objects::{DeleteKind, QueueManager};
 use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
 use serde::{Deserialize, Serialize};
 use tracing::{info, warn};
@@ -145,49 +145,6 @@ pub(super) async fn is_drained(local: Option<&LocalQueueManager>, queue: &str) -
     )
 }
 
-/// For the commands that go to another replica, which may have served for long, and may have run the same scripts.
-pub(super) fn spare_all_queues(queue_manager: &QueueManagerName, commands: &mut [String]) {
-    let (mut defined_later, mut started_later) = (BTreeSet::new(), BTreeSet::new());
-    let cause = "another replica has taken over";
-    for command in commands.iter_mut().rev() {
-        match parse(command) {
-            Ok(Statement::Define {
-                kind: kind @ (SUBSCRIPTION | ObjectKind::LocalQueue),
-                name,
-                ..
-            }) => defined_later.extend([(DeleteKind::Kind(kind), name)]),
-            Ok(Statement::StartChannel { name, .. }) => started_later.extend([name.to_string()]),
-            // A change of the channel needs its STOP.
-            Ok(Statement::Define { kind, name, .. } | Statement::Alter { kind, name, .. })
-                if kind.is_channel() =>
-            {
-                started_later.remove(&name);
-            }
-            // It is only meant to empty the queue. Without PURGE it could fail, and end a strict script.
-            Ok(Statement::Delete {
-                kind,
-                name,
-                purge: true,
-                ..
-            }) if defined_later.contains(&(kind, name.clone())) => {
-                skip(queue_manager, command, cause)
-            }
-            // A failure before the START would leave it stopped.
-            Ok(Statement::StopChannel { name, .. }) if started_later.contains(name.as_str()) => {
-                skip(queue_manager, command, cause)
-            }
-            // A subscription that is meant to end must get no more publications.
-            Ok(Statement::Delete {
-                kind,
-                name,
-                purge: false,
-                ..
-            }) if !defined_later.contains(&(kind, name.clone())) => {}
-            Ok(_) | Err(_) => keep_messages(queue_manager, command, cause),
-        }
-    }
-}
-
 /// Takes `PURGE` from a `DELETE`, and skips any other command that can discard or repeat messages.
 pub(super) fn keep_messages(name: &QueueManagerName, command: &mut String, cause: &str) {
     let Ok(mut statement) = parse(command) else {
@@ -211,7 +168,7 @@ pub(super) fn keep_messages(name: &QueueManagerName, command: &mut String, cause
     }
 }
 
-fn skip(name: &QueueManagerName, command: &mut String, cause: &str) {
+pub(super) fn skip(name: &QueueManagerName, command: &mut String, cause: &str) {
     warn!(id = "FMQ9109W", qmgr = %name, "a startup script's {command} is skipped, because {cause}");
     omit(command);
 }
@@ -247,36 +204,5 @@ mod tests {
             Vec::from_iter(found.iter().map(QueueName::as_str)),
             ["A", "IN", "OLD", "R", "X"]
         );
-    }
-
-    #[test]
-    fn another_replica_gets_only_the_commands_that_are_safe_to_run_late() {
-        let script = [
-            ("STOP CHANNEL(SAME)", false),
-            ("STOP CHANNEL(CHANGED)", true),
-            ("STOP CHANNEL(ENDED)", true),
-            ("ALTER CHANNEL(CHANGED) CHLTYPE(RCVR) MCAUSER('few')", true),
-            ("RESET CHANNEL(SAME)", false),
-            ("CLEAR QLOCAL(A)", false),
-            ("DELETE QLOCAL(A) PURGE", false),
-            ("DEFINE QLOCAL(A)", true),
-            ("DELETE QLOCAL(B)", true),
-            ("DELETE SUB(ENDED)", true),
-            ("DELETE SUB(SAME)", false),
-            ("DEFINE SUB(SAME) TOPICSTR('t') DESTCLAS(MANAGED)", true),
-            ("START CHANNEL(SAME)", true),
-            ("START CHANNEL(CHANGED)", true),
-        ];
-        let mut commands = script.map(|(command, _)| command.to_owned());
-        let name = QueueManagerName::new("QM1").unwrap();
-        spare_all_queues(&name, &mut commands);
-        assert_eq!(
-            commands,
-            script.map(|(command, runs)| if runs { command } else { "PING QMGR" })
-        );
-        let mut commands =
-            ["DELETE QLOCAL(A) PURGE", "DEFINE QALIAS(A) TARGET(B)"].map(str::to_owned);
-        spare_all_queues(&name, &mut commands);
-        assert_eq!(parse(&commands[0]), parse("DELETE QLOCAL(A)"));
     }
 }

@@ -12,7 +12,8 @@ use tracing::{error, warn};
 use xxhash_rust::xxh3::Xxh3;
 
 use super::channels;
-use super::moves::{Moves, is_drained, keep_messages, omit, spare_all_queues};
+use super::failover::{skip_restarts, spare_all_queues};
+use super::moves::{Moves, is_drained, keep_messages, omit};
 use super::progress_file::ProgressFile;
 use super::unfinished::Unfinished;
 use crate::commands::CommandServer;
@@ -524,15 +525,22 @@ async fn run_where_active(
     history: &History,
     failures: &mut Option<Box<ScriptFailures>>,
 ) -> Result<StageResult, Failure> {
-    if let Some(local) = server.queue_managers().local(name) {
+    let (host, local) = (server.host(), server.queue_managers().local(name));
+    if host.is_replicated(name)
+        && (local.is_none() || server.replication().registry().has_been_standby(name))
+        && let Some(objects) = host.metadata().definitions().queue_managers.get(name)
+    {
+        spare_all_queues(objects, commands);
+    }
+    if let Some(local) = local {
         return Box::pin(run_stage(
             server, &local, commands, rules, history, failures,
         ))
         .await;
     }
     *failures = None;
-    if server.host().is_replicated(name) {
-        spare_all_queues(name, commands);
+    if host.is_replicated(name) {
+        skip_restarts(name, commands);
     }
     let commands = commands.to_vec();
     // The call is sent again if its connection breaks.
@@ -546,7 +554,7 @@ async fn run_where_active(
         history: history.clone(),
     };
     let answer = server.replication().ask_member(name, 0, &call);
-    let answer = server.host().shutdown().run_until_cancelled(answer).await;
+    let answer = host.shutdown().run_until_cancelled(answer).await;
     answer.unwrap_or_else(|| Err(ReasonCode::STOPPING.into()))
 }
 

@@ -89,6 +89,11 @@ impl CommandServer {
         is_first
     }
 
+    pub(crate) fn is_autoconfig_claimed(&self, name: &QueueManagerName) -> bool {
+        let all = self.reports.read().unwrap_or_else(PoisonError::into_inner);
+        all.contains_key(name)
+    }
+
     /// The scripts that are run at the start were run.
     pub(crate) fn configured(&self, name: &QueueManagerName, reports: Vec<ScriptReport>) {
         let mut all = self.reports.write().unwrap_or_else(PoisonError::into_inner);

@@ -125,6 +125,13 @@ fn call_error(reason: ReasonCode, name: &QueueManagerName, text: String) -> Call
     }
 }
 
+/// A replica of this node has a role for the first time.
+#[derive(Debug)]
+pub(crate) enum FirstRole {
+    Active(QueueManagerName),
+    Standby(QueueManagerName),
+}
+
 /// The replicas of this node, and its view of the other groups.
 pub(crate) struct Replication {
     queue_managers: Arc<QueueManagers>,
@@ -132,7 +139,7 @@ pub(crate) struct Replication {
     replicas: Replicas,
     answer_call: OnceLock<AnswerCall>,
     member_links: member_links::MemberLinks,
-    first_takeovers: mpsc::UnboundedSender<QueueManagerName>,
+    first_roles: mpsc::UnboundedSender<FirstRole>,
 }
 
 impl fmt::Debug for Replication {
@@ -142,10 +149,9 @@ impl fmt::Debug for Replication {
 }
 
 impl Replication {
-    /// `first_takeovers` receives the name of each replica that becomes active for the first time since its task began.
     pub(crate) fn new(
         queue_managers: Arc<QueueManagers>,
-        first_takeovers: mpsc::UnboundedSender<QueueManagerName>,
+        first_roles: mpsc::UnboundedSender<FirstRole>,
     ) -> Self {
         Self {
             replicas: Replicas::of_cluster(queue_managers.host().metadata()),
@@ -153,7 +159,7 @@ impl Replication {
             registry: Registry::default(),
             answer_call: OnceLock::new(),
             member_links: member_links::MemberLinks::default(),
-            first_takeovers,
+            first_roles,
         }
     }
 

@@ -34,6 +34,7 @@ pub(crate) enum Fault {
 #[derive(Debug, Default)]
 struct Entry {
     status: Option<ReplicationStatus>,
+    has_been_standby: bool,
     /// Open while a task holds the replica.
     orders: Option<mpsc::Sender<Order>>,
     /// Set while the replica's store is open.
@@ -120,6 +121,20 @@ impl Registry {
 
     pub(super) fn set_status(&self, name: &QueueManagerName, status: ReplicationStatus) {
         self.with(name, |entry| entry.status = Some(status));
+    }
+
+    /// Returns whether it is the first time.
+    pub(super) fn note_standby(&self, name: &QueueManagerName) -> bool {
+        self.with(name, |entry| {
+            !std::mem::replace(&mut entry.has_been_standby, true)
+        })
+    }
+
+    /// Whether another replica has led the group since this node started.
+    pub(crate) fn has_been_standby(&self, name: &QueueManagerName) -> bool {
+        self.entries()
+            .get(name)
+            .is_some_and(|it| it.has_been_standby)
     }
 
     /// Copies the store of a replica, if that is open.

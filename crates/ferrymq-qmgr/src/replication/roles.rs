@@ -23,7 +23,7 @@ use super::{
 use crate::engine_thread::{GroupCommit, Note};
 use crate::queue_manager::Takeover;
 use crate::queue_managers::supervisor::{self, End};
-use crate::replication::Replication;
+use crate::replication::{FirstRole, Replication};
 use crate::text::with_causes;
 
 /// How long a new leader waits for its predecessor's definitions before it lets another replica try.
@@ -214,6 +214,19 @@ impl Roles<'_> {
                 seen = asked.unwrap_or(seen);
             }
             let status = ReplicationStatus::of(self.replication, &seen);
+            if status.quorum
+                && status
+                    .active
+                    .iter()
+                    .any(|it| *it != host.config().node.name)
+                && self.replication.registry().note_standby(self.name)
+            {
+                drop(
+                    self.replication
+                        .first_roles
+                        .send(FirstRole::Standby(self.name.clone())),
+                );
+            }
             self.replication.registry().set_status(self.name, status);
             self.count_fault();
             tokio::select! {
@@ -311,7 +324,11 @@ impl Roles<'_> {
         duties.engine = Some(started.map_err(|error| error.to_string())?);
         if !std::mem::replace(&mut duties.has_been_active, true) {
             // A failure means that the node is stopping.
-            drop(self.replication.first_takeovers.send(self.name.clone()));
+            drop(
+                self.replication
+                    .first_roles
+                    .send(FirstRole::Active(self.name.clone())),
+            );
         }
         Ok(())
     }

@@ -351,13 +351,19 @@ impl pb::admin_server::Admin for AdminService {
     ) -> Result<Response<pb::GetAutoconfigResponse>, Status> {
         self.admit(&request)?;
         let mut request = request.into_inner();
-        let local = match self.route(&mut request.queue_manager).await? {
-            Place::Here(local) => local,
+        let name = match self.route(&mut request.queue_manager).await? {
+            Place::Here(local) => Some(local.handle.name().clone()),
             Place::There(member) => {
-                return self.other(&member).await?.get_autoconfig(request).await;
+                let name = self.server.host().resolve_name(&request.queue_manager);
+                let answer = self.other(&member).await?.get_autoconfig(request).await?;
+                if !answer.get_ref().scripts.is_empty() {
+                    return Ok(answer);
+                }
+                // This node may have run its scripts before or across a failover.
+                name
             }
         };
-        let scripts = self.server.autoconfig(local.handle.name()).into_iter();
+        let scripts = name.iter().flat_map(|it| self.server.autoconfig(it));
         let scripts = scripts.map(|script| pb::ConfiguredScript {
             path: script.path.display().to_string(),
             commands: script.commands,
