@@ -100,7 +100,7 @@ pub use replica_display::{ReplicaSummary, display_replicated_status};
 pub use report::{Answer, Report};
 pub use restrictions::Restrictions;
 pub use risks::risks;
-pub use routes::queues_on_route;
+pub use routes::is_local;
 pub use runtime_display::listener_port;
 pub use script::{COMMAND_LENGTH_MAX, FedLine, LINE_LENGTH_MAX, Place, ScriptError, ScriptReader};
 pub use script_failures::ScriptFailures;

@@ -2,6 +2,7 @@
 //!
 //! It goes by the words of the command, which may have a syntax error.
 
+mod redirects;
 mod removals;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,13 +10,12 @@ use std::sync::OnceLock;
 
 use ferrymq_objects::{
     Action, AuthorityChange, AuthorityObject, AuthorityProfile, ChannelRule, KeptKind, KeptName,
-    ObjectKind, Queue, QueueManager, Usage, UserSource,
+    ObjectKind, Queue, QueueManager, UserSource,
 };
 use ferrymq_types::{ChannelName, QueueName, ReasonCode, mqrccf};
 
 use crate::admission::{CHANNEL_IDENTITY, CHANNEL_LIMITS};
 use crate::lex::{Clause, lex};
-use crate::routes::{queues_on_route, sent_queue};
 use crate::script_guard::not_run;
 use crate::{Answer, Rehearsal, Statement, parse};
 pub(crate) use removals::removes;
@@ -148,7 +148,7 @@ impl Restrictions {
         };
         let is_unknown = UNKNOWN.contains(&reason);
         let is_other_kind = reason == mqrccf::OBJECT_WRONG_TYPE;
-        if self.redirects_move(objects, &clauses) && !is_valid(objects, command) {
+        if redirects::misdirects_move(self, objects, command) {
             return true;
         }
         let deletes_object = matches!(parse(command), Ok(Statement::Delete { .. }));
@@ -230,42 +230,6 @@ impl Restrictions {
         }
     }
 
-    /// Whether the clauses change a remote queue or sender through which a `MOVE` sends its messages. An unknown name may be a misspelling of one.
-    fn redirects_move(&self, objects: &QueueManager, clauses: &[Clause]) -> bool {
-        let (Some((verb, name)), Some(noun)) = (subject(clauses), clauses.get(1)) else {
-            return false;
-        };
-        let has = |words: &[&str]| {
-            clauses
-                .iter()
-                .any(|it| words.contains(&it.keyword.as_str()))
-        };
-        let queue = match noun.keyword.as_str() {
-            _ if !(verb.starts_with("ALT") || has(&["REPLACE"])) || is_for_clients(clauses) => {
-                return false;
-            }
-            "CHL" | "CHANNEL" => ChannelName::new(name)
-                .ok()
-                .and_then(|it| sent_queue(objects, &it)),
-            "QR" | "QREMOTE" => QueueName::new(name).ok(),
-            _ => return false,
-        };
-        let summary = self.summary();
-        let may_be_misspelt = verb.starts_with("ALT")
-            && has(&["CONNAME", "RNAME", "RQMNAME", "XMITQ"])
-            && !(exists(objects, name) || summary.settled.contains(name));
-        let leaves = |name: &QueueName| match objects.queues.get(name) {
-            Some(Queue::Local(it)) => it.usage == Usage::Transmission,
-            other => matches!(other, Some(Queue::Remote(_))),
-        };
-        let mut passed = summary
-            .moved
-            .iter()
-            .flat_map(|(_, to)| queues_on_route(objects, to))
-            .filter(leaves);
-        passed.any(|it| may_be_misspelt || Some(it) == queue)
-    }
-
     /// If `command` is a deletion that fails with `reason`, the commands that would then open its object by removing records.
     /// Returns their positions, and the answer to give in place of running them.
     #[must_use]
@@ -306,11 +270,6 @@ impl Restrictions {
             summary
         })
     }
-}
-
-fn is_valid(objects: &QueueManager, command: &str) -> bool {
-    let action = parse(command).ok().and_then(|it| it.action());
-    action.is_some_and(|it| Rehearsal::of(objects).apply(it).is_ok())
 }
 
 /// Whether a deletion that fails with `reason` has found its object.
@@ -481,6 +440,8 @@ mod tests {
         let mut before = Rehearsal::new();
         for command in [
             "DEFINE QLOCAL(X) USAGE(XMITQ)",
+            "DEFINE QLOCAL(L)",
+            "DEFINE QALIAS(V) TARGET(L)",
             "DEFINE QREMOTE(R) RNAME(A) RQMNAME(X)",
             "DEFINE CHANNEL(C) CHLTYPE(SDR) CONNAME('old') XMITQ(X)",
             "DEFINE CHANNEL(OTHER) CHLTYPE(SDR) CONNAME('old') XMITQ(Y)",
@@ -496,13 +457,19 @@ mod tests {
             ("ALTER CHANNEL(TYPO) CHLTYPE(SDR) CONNAME('new')", "RX"),
             ("DEFINE QREMOTE(R) RNAME(B) RQMNAM(X) REPLACE", "R"),
             ("DEFINE QREMOTE(R) RNAME(A) RQMNAME(X)", ""),
+            ("DEFINE QREMOTE(R) RNAME(B) RQMNAME(X)", "R"),
+            ("ALTER QREMOTE(R) RNAME(B) DEFPRTY(99)", "R"),
+            ("DEFINE QREMOTE(L) RNAME(B) RQMNAME(X)", "LV"),
+            ("DEFINE QALIAS(V) TARGET(OTHER)", "V"),
+            ("DEFINE QALIAS(V) TARGET(L)", ""),
+            ("DEFINE QLOCAL(L) MAXDEPTH(1)", ""),
             ("ALTER CHANNEL(OTHER) CHLTYPE(SDR) CONAME('new')", ""),
         ] {
             let (reason, objects) = (
                 run(&mut before, command).unwrap_err(),
                 before.queue_manager(),
             );
-            let missed = "LRX".chars().filter(|target| {
+            let missed = "LRVX".chars().filter(|target| {
                 let script = [
                     command.to_owned(),
                     format!("MOVE QLOCAL(A) TOQLOCAL({target}) TYPE(ADD)"),
@@ -511,6 +478,25 @@ mod tests {
             });
             assert_eq!(String::from_iter(missed), targets, "{command}");
         }
+    }
+
+    #[test]
+    fn a_script_that_has_renamed_a_queue_twice_can_run_again() {
+        let mut before = Rehearsal::new();
+        run(&mut before, "DEFINE QALIAS(B) TARGET(C)").unwrap();
+        let script = [
+            "DEFINE QLOCAL(B)",
+            "MOVE QLOCAL(A) TOQLOCAL(B)",
+            "DELETE QLOCAL(A)",
+            "MOVE QLOCAL(B) TOQLOCAL(C)",
+            "DELETE QLOCAL(B)",
+        ]
+        .map(str::to_owned);
+        let (reason, objects) = (
+            run(&mut before, &script[0]).unwrap_err(),
+            before.queue_manager(),
+        );
+        assert!(!Restrictions::new(objects, &script).is_missed(objects, &script[0], reason));
     }
 
     #[test]

@@ -19,6 +19,13 @@ pub(crate) enum Place {
 }
 
 impl Place {
+    pub(crate) const fn queue(&self) -> Option<&QueueName> {
+        match self {
+            Self::Queue(name) => Some(name),
+            Self::Topics => None,
+        }
+    }
+
     /// What a get from `name` reaches.
     pub(crate) fn read_through(objects: &QueueManager, name: &QueueName) -> Option<Self> {
         let name = match objects.queues.get(name) {
@@ -113,7 +120,7 @@ impl Traffic {
         }
     }
 
-    pub(crate) fn subscriptions(objects: &QueueManager) -> impl Iterator<Item = Self> {
+    fn subscriptions(objects: &QueueManager) -> impl Iterator<Item = Self> {
         KeptObject::subscriptions(objects).map(|it| Self::Subscription(it.name.clone()))
     }
 
@@ -182,6 +189,12 @@ impl Traffic {
     }
 }
 
+/// Whether `name` is a defined local queue.
+#[must_use]
+pub fn is_local(objects: &QueueManager, name: &QueueName) -> bool {
+    matches!(objects.queues.get(name), Some(Queue::Local(_)))
+}
+
 /// The transmission queue of a sender or server channel.
 pub(crate) fn sent_queue(objects: &QueueManager, channel: &ChannelName) -> Option<QueueName> {
     QueueName::new(objects.channels.get(channel)?.setting("XMITQ")?.as_str()?).ok()
@@ -199,12 +212,6 @@ fn stands_for_queue_manager(queue: &Queue) -> bool {
     }
 }
 
-/// The queues that a message for `name` passes, including that one and the last.
-#[must_use]
-pub fn queues_on_route(objects: &QueueManager, name: &QueueName) -> BTreeSet<QueueName> {
-    Route::of(objects, name).names
-}
-
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Route {
     /// The names on the way, including the last.
@@ -219,6 +226,15 @@ pub(crate) struct Route {
 impl Route {
     pub(crate) fn of(objects: &QueueManager, queue: &QueueName) -> Self {
         Traffic::ToQueue(queue.clone()).route(objects)
+    }
+
+    /// Its ends, and those of all subscriptions if it publishes.
+    pub(crate) fn places(&self, objects: &QueueManager) -> BTreeSet<Place> {
+        let mut places = self.ends.clone();
+        if places.contains(&Place::Topics) {
+            places.extend(Traffic::subscriptions(objects).flat_map(|it| it.route(objects).ends));
+        }
+        places
     }
 
     fn add_queue(&mut self, objects: &QueueManager, name: Option<&QueueName>) {

@@ -184,7 +184,7 @@ impl ScriptFailures {
             last,
             access,
             routes,
-            mut moves,
+            moves,
             mut interim,
             mut in_transit,
         } = Trial::run(
@@ -193,7 +193,10 @@ impl ScriptFailures {
             script,
             &BTreeSet::new(),
         );
-        moves.retain(|position, route| intended.moves.get(position) != Some(route));
+        let misdirected = moves
+            .keys()
+            .copied()
+            .filter(|it| intended.moves.get(it) != moves.get(it));
         // The check before the run has dealt with the others, for example by making their stage one plan.
         interim.retain(|it, _| !intended.interim.contains_key(it));
         let interim = interim.into_iter().map(|((cause, _), text)| (cause, text));
@@ -226,7 +229,7 @@ impl ScriptFailures {
                 matches!(script.get(it), Some(Statement::ChangeAuthorities { .. }))
             }),
         );
-        found.extend(moves.into_keys().map(|it| {
+        found.extend(misdirected.map(|it| {
             (
                 it,
                 "the target of this MOVE does not lead where it was meant to".to_owned(),
@@ -247,6 +250,7 @@ impl ScriptFailures {
             .filter(|(it, _)| !script.contains_key(it));
         found.extend(dependents::of_old_routes(
             script,
+            &moves,
             not_run.filter_map(|(_, it)| it.key()),
             [before, last, intended],
         ));

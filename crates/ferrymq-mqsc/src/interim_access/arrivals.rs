@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_objects::{DefinitionKey, KeptName, KeptObject, ObjectClass, Queue, QueueManager};
+use ferrymq_objects::{DefinitionKey, KeptName, KeptObject, ObjectClass, QueueManager};
 use ferrymq_types::QueueName;
 
-use crate::routes::{Place, Route, Traffic};
+use crate::routes::{Place, Route, Traffic, is_local};
 
 /// Bounds the work for one place. Further origins count as readable by nobody.
 const ORIGINS_MAX: usize = 64;
@@ -57,10 +57,7 @@ impl<'a> Arrivals<'a> {
 
     /// Those that get other messages. They need not be defined.
     pub(super) fn queues(&self) -> impl Iterator<Item = &QueueName> {
-        self.origins.keys().filter_map(|it| match it {
-            Place::Queue(name) => Some(name),
-            Place::Topics => None,
-        })
+        self.origins.keys().filter_map(Place::queue)
     }
 
     /// Takes the next state, and returns the places that get further messages in it.
@@ -83,12 +80,8 @@ impl<'a> Arrivals<'a> {
             let source = Place::Queue(source);
             let mut origins = self.at(&source).cloned().unwrap_or_default();
             origins.extend((!is_new).then(|| [[source].into()].into()));
-            // With TYPE(ADD), the target can be an alias or a remote queue. A MOVE never publishes.
-            for end in Route::of(state, &target)
-                .ends
-                .iter()
-                .filter(|it| **it != Place::Topics)
-            {
+            // With TYPE(ADD), the target need not be a local queue.
+            for end in &Route::of(state, &target).places(state) {
                 if origins.is_empty() {
                     self.add(end, None);
                 }
@@ -101,7 +94,7 @@ impl<'a> Arrivals<'a> {
     }
 
     fn follow_route(&mut self, state: &QueueManager, traffic: &Traffic) {
-        let (mut route, earlier) = (traffic.route(state), self.earlier_routes(state, traffic));
+        let (route, earlier) = (traffic.route(state), self.earlier_routes(state, traffic));
         let keys = route
             .names
             .iter()
@@ -116,11 +109,6 @@ impl<'a> Arrivals<'a> {
         if earlier.iter().flatten().any(is_same) {
             return;
         }
-        if route.ends.contains(&Place::Topics) {
-            route
-                .ends
-                .extend(Traffic::subscriptions(state).flat_map(|it| it.route(state).ends));
-        }
         let is_readable =
             |ends: &BTreeSet<Place>| !ends.is_empty() && !ends.contains(&Place::Topics);
         let origin = earlier.map(|all| {
@@ -129,7 +117,7 @@ impl<'a> Arrivals<'a> {
                 .filter(is_readable)
                 .collect()
         });
-        for place in &route.ends {
+        for place in &route.places(state) {
             self.add(place, origin.as_ref());
         }
     }
@@ -194,10 +182,6 @@ impl<'a> Arrivals<'a> {
             self.changed.insert(place.clone());
         }
     }
-}
-
-pub(super) fn is_local(objects: &QueueManager, name: &QueueName) -> bool {
-    matches!(objects.queues.get(name), Some(Queue::Local(_)))
 }
 
 /// Equal for subscriptions that get the same publications.

@@ -6,10 +6,9 @@ use ferrymq_authority::{EVERYBODY, ObjectName};
 use ferrymq_objects::{Authority, AuthorityObject, AuthorityProfile, Entity, Queue, QueueManager};
 
 use super::after_failure::reaches_messages;
-use super::arrivals::is_local;
 use super::readers::place;
 use super::{Access, InterimAccess, allowed, describe, queue, reads};
-use crate::routes::Place;
+use crate::routes::{Place, is_local};
 
 impl InterimAccess<'_> {
     pub(super) fn compare_rights(

@@ -8,9 +8,9 @@ use ferrymq_objects::{
 };
 use ferrymq_types::{ChannelName, QueueName};
 
-use super::arrivals::{Origin, is_local};
+use super::arrivals::Origin;
 use super::{InterimAccess, allowed, reads};
-use crate::routes::{Place, sent_queue};
+use crate::routes::{Place, is_local, sent_queue};
 
 /// The aliases and sending channels that each queue has in any state.
 #[derive(Debug, Clone, Default)]

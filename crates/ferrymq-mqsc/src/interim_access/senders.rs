@@ -6,10 +6,9 @@ use ferrymq_objects::{DefinitionKey, ObjectClass, QueueManager};
 use ferrymq_types::{ChannelName, QueueName};
 
 use super::InterimAccess;
-use super::arrivals::is_local;
 use crate::admission::Admission;
 use crate::own_address::connection_name;
-use crate::routes::{Place, sent_queue};
+use crate::routes::{Place, is_local, sent_queue};
 
 impl InterimAccess<'_> {
     /// As [`Self::check`], for a queue manager that takes no connections. Its channels may still send.

@@ -6,11 +6,12 @@ use ferrymq_objects::{DefinitionKey, ObjectClass, Queue, QueueManager};
 use ferrymq_types::{ChannelName, QueueName};
 
 use crate::Statement;
-use crate::routes::{Traffic, sent_queue};
+use crate::routes::{Route, Traffic, sent_queue};
 
 /// The commands that dismantle a route which the `unchanged` definitions were to leave.
 pub(super) fn of_old_routes(
     script: &BTreeMap<usize, Statement>,
+    moves: &BTreeMap<usize, Route>,
     unchanged: impl Iterator<Item = DefinitionKey>,
     [before, last, intended]: [&QueueManager; 3],
 ) -> BTreeMap<usize, String> {
@@ -43,9 +44,12 @@ pub(super) fn of_old_routes(
     );
     let abandoned =
         |channel: &ChannelName| sent_queue(before, channel).filter(|it| !served.contains(it));
-    let needed = |statement: &Statement| {
-        if let Statement::MoveQueue { from, to, .. } = statement {
-            retargets.contains(&(from, to)).then(|| from.clone())
+    let needed = |position: usize, statement: &Statement| {
+        if let Statement::MoveQueue { from, .. } = statement {
+            let mut passed = moves.get(&position)?.names.iter();
+            passed
+                .any(|it| retargets.contains(&(from, it)))
+                .then(|| from.clone())
         } else if let Statement::StopChannel { name, .. } = statement {
             abandoned(name).filter(|_| !runs(name))
         } else if let Statement::Alter {
@@ -82,7 +86,7 @@ pub(super) fn of_old_routes(
         }
     };
     let found = script.iter().filter_map(|(position, statement)| {
-        let queue = needed(statement).filter(|it| used.contains(it))?;
+        let queue = needed(*position, statement).filter(|it| used.contains(it))?;
         Some((
             *position,
             format!("a route that was to change still leads to {queue}"),

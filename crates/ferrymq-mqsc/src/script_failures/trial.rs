@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ferrymq_types::QueueName;
 
 use crate::restrictions::removes;
-use crate::routes::{Route, Traffic};
+use crate::routes::{Place, Route, Traffic};
 use crate::{InterimAccess, Rehearsal, Statement, emptied_queue, runs_alone};
 
 pub(super) struct Trial<'a> {
@@ -46,7 +46,13 @@ impl<'a> Trial<'a> {
             if let Statement::MoveQueue { from, to, .. } = statement {
                 access.note_move(from.clone(), to.clone());
                 let route = Route::of(last.queue_manager(), to);
-                filled.extend(route.names.clone());
+                filled.extend(
+                    route
+                        .places(last.queue_manager())
+                        .iter()
+                        .filter_map(Place::queue)
+                        .cloned(),
+                );
                 moves.insert(position, route);
             }
             let (previous, state, key) = (

@@ -230,7 +230,7 @@ fn an_undeleted_topic_keeps_the_record_that_closes_it() {
 #[test]
 fn regression_a_reader_who_keeps_an_alias_gets_only_its_usual_messages() {
     let earlier = "SET AUTHREC PROFILE(IN) # AUTHADD(GET);DEFINE QLOCAL(Q);DEFINE SUB(S) TOPICSTR('s') DEST(PAY.EU);\
-        DEFINE TOPIC(T) TOPICSTR('s');DEFINE QALIAS(TO) TARGET(Q)";
+        DEFINE TOPIC(T) TOPICSTR('s');DEFINE QALIAS(TO) TARGET(Q);DEFINE QALIAS(PUB) TARGET(T) TARGTYPE(TOPIC)";
     for failure in [
         "DELETE AUTHREC PROFILE(IN) #",
         "DELETE QALIAS(IN)",
@@ -239,6 +239,7 @@ fn regression_a_reader_who_keeps_an_alias_gets_only_its_usual_messages() {
         for script in [
             "-MOVE QLOCAL(Q) TOQLOCAL(PAY.EU)",
             "-MOVE QLOCAL(Q) TOQLOCAL(IN) TYPE(ADD)",
+            "-MOVE QLOCAL(Q) TOQLOCAL(PUB) TYPE(ADD)",
             "-DEFINE SUB(NEW) TOPICSTR('t') DEST(IN)",
             "-ALTER QALIAS(TO) TARGET(T) TARGTYPE(TOPIC)",
             "DEFINE QLOCAL(N) BOQNAME(Q);-ALTER QLOCAL(Q) BOQNAME(IN)",
@@ -378,7 +379,9 @@ fn regression_a_move_does_not_follow_a_route_that_was_to_change() {
             "!ALTER QREMOTE(R) RNAME(NEW);-MOVE QLOCAL(Q) TOQLOCAL(R) TYPE(ADD)",
             "!ALTER QREMOTE(R) RNAME(NEW);-MOVE QLOCAL(Q) TOQLOCAL(VIA) TYPE(ADD)",
             "!DELETE QREMOTE(R);DEFINE QLOCAL(R);-MOVE QLOCAL(Q) TOQLOCAL(R) TYPE(ADD)",
-            "!ALTER QMGR DEFXMITQ(X);-MOVE QLOCAL(Q) TOQLOCAL(FAR) TYPE(ADD)",
+            "!DELETE QLOCAL(PAY.EU);DEFINE QREMOTE(PAY.EU) RNAME(T) RQMNAME(X);-MOVE QLOCAL(Q) TOQLOCAL(PAY.EU) TYPE(ADD)",
+        "!ALTER QALIAS(IN) TARGET(Q);DEFINE QALIAS(V) TARGET(Q);-MOVE QLOCAL(PAY.EU) TOQLOCAL(V) TYPE(ADD);DELETE QALIAS(V)",
+        "!ALTER QMGR DEFXMITQ(X);-MOVE QLOCAL(Q) TOQLOCAL(FAR) TYPE(ADD)",
             "!ALTER QREMOTE(R) DESCR('a');MOVE QLOCAL(Q) TOQLOCAL(R) TYPE(ADD)",
             "!ALTER QREMOTE(R) RNAME(NEW);MOVE QLOCAL(Q) TOQLOCAL(IN) TYPE(ADD)",
             "MOVE QLOCAL(Q) TOQLOCAL(R) TYPE(ADD);!ALTER QREMOTE(R) RNAME(NEW)",

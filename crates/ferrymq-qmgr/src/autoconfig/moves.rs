@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ferrymq_mqsc::{Rehearsal, Statement, parse, purged_queue, queues_on_route};
+use ferrymq_mqsc::{Rehearsal, Statement, is_local, parse, purged_queue};
 use ferrymq_objects::{DeleteKind, QueueManager};
 use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
 use serde::{Deserialize, Serialize};
@@ -19,9 +19,9 @@ pub(super) struct Moves {
     unfinished: BTreeSet<(String, String)>,
     /// Of those that have begun since the scripts last ran to their end.
     targets: BTreeSet<String>,
-    /// The queues to which any of these targets led, as an alias or remote queue. The script may have deleted that since.
+    /// Those of these targets that were no local queue. Their route may have changed since, so their messages can be on any queue.
     #[serde(default)]
-    behind_targets: BTreeSet<String>,
+    indirect: BTreeSet<String>,
 }
 
 impl Moves {
@@ -42,11 +42,13 @@ impl Moves {
         let queues = (from.to_string(), to.to_string());
         let add = add || self.unfinished.contains(&queues);
         add.then(|| {
-            if let Some(objects) = host.metadata().definitions().queue_managers.get(name) {
-                let others = queues_on_route(objects, &to)
-                    .into_iter()
-                    .filter(|it| *it != to);
-                self.behind_targets.extend(others.map(|it| it.to_string()));
+            let definitions = host.metadata().definitions();
+            if !definitions
+                .queue_managers
+                .get(name)
+                .is_some_and(|it| is_local(it, &to))
+            {
+                self.indirect.insert(to.to_string());
             }
             *command = Statement::MoveQueue { from, to, add }.to_string();
             self.unfinished.insert(queues.clone());
@@ -75,9 +77,8 @@ impl Moves {
                 self.unfinished.remove(&queues);
             }
         }
-        if self.unfinished.is_empty() {
-            self.behind_targets.clear();
-        }
+        self.indirect
+            .retain(|it| self.unfinished.iter().any(|(_, to)| to == it));
     }
 
     /// From position `next` on, drops `CLEAR` and `PURGE` for the remembered queues, and for a source after its `MOVE`. That may still
@@ -93,21 +94,28 @@ impl Moves {
             .unfinished
             .iter()
             .flat_map(|(from, to)| [from, to])
-            .chain(&self.targets)
-            .chain(&self.behind_targets);
+            .chain(&self.targets);
         let mut spared = BTreeSet::from_iter(remembered.flat_map(|it| QueueName::new(it)));
+        let mut spares_all = !self.indirect.is_empty();
         // Another node may have begun any of the moves.
-        if host.is_replicated(name)
-            && let Some(objects) = host.metadata().definitions().queue_managers.get(name)
-        {
-            spared.extend(queues_of_moves(objects, commands));
+        if host.is_replicated(name) {
+            let definitions = host.metadata().definitions();
+            match definitions
+                .queue_managers
+                .get(name)
+                .and_then(|it| queues_of_moves(it, commands))
+            {
+                Some(queues) => spared.extend(queues),
+                None => spares_all = true,
+            }
         }
         for (position, command) in commands.iter_mut().enumerate() {
             match parse(command) {
                 Ok(Statement::MoveQueue { from, .. }) => spared.extend([from]),
                 Ok(it)
                     if position >= next
-                        && purged_queue(&it).is_some_and(|it| spared.contains(&it)) =>
+                        && purged_queue(&it)
+                            .is_some_and(|it| spares_all || spared.contains(&it)) =>
                 {
                     keep_messages(name, command, "the queue may hold the messages of a MOVE");
                 }
@@ -117,21 +125,22 @@ impl Moves {
     }
 }
 
-/// The source of each `MOVE`, and the queues to which its target leads now or when it runs.
-fn queues_of_moves(objects: &QueueManager, commands: &[String]) -> BTreeSet<QueueName> {
+/// The source and target of each `MOVE`. `None` if one may reach other queues.
+fn queues_of_moves(objects: &QueueManager, commands: &[String]) -> Option<BTreeSet<QueueName>> {
     let (mut state, mut pending, mut found) = (Rehearsal::of(objects), Vec::new(), BTreeSet::new());
     for statement in commands.iter().flat_map(|it| parse(it)) {
         pending.extend(statement.action());
-        if let Statement::MoveQueue { from, to, .. } = statement {
+        if let Statement::MoveQueue { from, to, add } = statement {
             for action in pending.drain(..) {
                 drop(state.apply(action));
             }
-            found.insert(from);
-            found.extend(queues_on_route(objects, &to));
-            found.extend(queues_on_route(state.queue_manager(), &to));
+            if add && !is_local(state.queue_manager(), &to) {
+                return None;
+            }
+            found.extend([from, to]);
         }
     }
-    found
+    Some(found)
 }
 
 /// Whether a queue is known to be empty or gone.
@@ -183,26 +192,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn regression_the_queues_of_a_move_include_those_behind_its_target() {
-        let mut before = Rehearsal::new();
-        before
-            .apply(
-                parse("DEFINE QALIAS(IN) TARGET(OLD)")
-                    .unwrap()
-                    .action()
-                    .unwrap(),
-            )
-            .unwrap();
-        let script = [
-            "ALTER QALIAS(IN) TARGET(R)",
-            "DEFINE QREMOTE(R) RNAME(FAR) RQMNAME(QM9) XMITQ(X)",
-            "MOVE QLOCAL(A) TOQLOCAL(IN) TYPE(ADD)",
-            "ALTER QALIAS(IN) TARGET(LATER)",
-        ];
-        let found = queues_of_moves(before.queue_manager(), &script.map(str::to_owned));
-        assert_eq!(
-            Vec::from_iter(found.iter().map(QueueName::as_str)),
-            ["A", "IN", "OLD", "R", "X"]
-        );
+    fn regression_a_move_may_reach_any_queue_unless_its_target_is_local() {
+        for (first, expected) in [
+            (
+                "DEFINE QLOCAL(B)",
+                Some(["A", "B"].map(|it| it.parse().unwrap()).into()),
+            ),
+            ("DEFINE QALIAS(B) TARGET(C)", None),
+            ("DEFINE QREMOTE(B) RNAME(C) RQMNAME(QM9)", None),
+            ("PING QMGR", None),
+        ] {
+            let script = [
+                first,
+                "MOVE QLOCAL(A) TOQLOCAL(B) TYPE(ADD)",
+                "DELETE QLOCAL(B)",
+            ]
+            .map(str::to_owned);
+            assert_eq!(
+                queues_of_moves(Rehearsal::new().queue_manager(), &script),
+                expected,
+                "{first}"
+            );
+        }
     }
 }
