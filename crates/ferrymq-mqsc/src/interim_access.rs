@@ -21,6 +21,7 @@ use crate::admission::{Admission, CHANNEL_LIMITS, serves_applications};
 use crate::export::{Definition, Subject, definitions};
 use crate::partial_plans::TUNING;
 use crate::routes::Place;
+pub use after_failure::opened_queue;
 use arrivals::Arrivals;
 use readers::{Outlets, queue_name};
 

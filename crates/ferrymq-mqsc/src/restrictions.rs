@@ -40,6 +40,8 @@ pub struct Restrictions {
     commands: Vec<String>,
     earlier: Vec<String>,
     summary: OnceLock<Summary>,
+    /// The names on the routes of its moves.
+    passed: OnceLock<BTreeSet<QueueName>>,
 }
 
 /// What a script does, by the names of objects. The queue manager has the empty name.
@@ -112,6 +114,7 @@ impl Restrictions {
             commands: commands.to_vec(),
             earlier: earlier.to_vec(),
             summary: OnceLock::new(),
+            passed: OnceLock::new(),
         }
     }
 
@@ -481,22 +484,55 @@ mod tests {
     }
 
     #[test]
-    fn a_script_that_has_renamed_a_queue_twice_can_run_again() {
+    fn regression_a_route_is_judged_when_its_move_runs() {
         let mut before = Rehearsal::new();
-        run(&mut before, "DEFINE QALIAS(B) TARGET(C)").unwrap();
-        let script = [
-            "DEFINE QLOCAL(B)",
-            "MOVE QLOCAL(A) TOQLOCAL(B)",
-            "DELETE QLOCAL(A)",
-            "MOVE QLOCAL(B) TOQLOCAL(C)",
-            "DELETE QLOCAL(B)",
-        ]
-        .map(str::to_owned);
-        let (reason, objects) = (
-            run(&mut before, &script[0]).unwrap_err(),
-            before.queue_manager(),
-        );
-        assert!(!Restrictions::new(objects, &script).is_missed(objects, &script[0], reason));
+        for command in [
+            "DEFINE QALIAS(B) TARGET(C)",
+            "DEFINE QREMOTE(R) RNAME(T) RQMNAME(X)",
+        ] {
+            run(&mut before, command).unwrap();
+        }
+        for (script, is_missed) in [
+            (
+                "DEFINE QLOCAL(B);#(B);DELETE QLOCAL(A);MOVE QLOCAL(B) TOQLOCAL(C);DELETE QLOCAL(B)",
+                false,
+            ),
+            (
+                "DEFINE QALIAS(B) TARGET(OLD);ALTER QALIAS(B) TARGET(C);#(B)",
+                false,
+            ),
+            (
+                "DEFINE QALIAS(B) TARGET(OLD);#(B);ALTER QALIAS(B) TARGET(C)",
+                true,
+            ),
+            (
+                "DEFINE QREMOTE(R);ALTER QREMOTE(R) RNAME(T) RQMNAME(X);#(R)",
+                false,
+            ),
+            (
+                "DEFINE QLOCAL(R);DELETE QLOCAL(R);DEFINE QREMOTE(R) RNAME(T) RQMNAME(X);#(R)",
+                false,
+            ),
+            (
+                "ALTER QREMOTE(R) RNAME(NEW) DEFPRTY(99);DEFINE QALIAS(W) TARGET(R);#(W)",
+                true,
+            ),
+        ] {
+            let script = Vec::from_iter(
+                script
+                    .split(';')
+                    .map(|it| it.replace('#', "MOVE QLOCAL(A) TYPE(ADD) TOQLOCAL")),
+            );
+            let (reason, objects) = (
+                run(&mut before, &script[0]).unwrap_err(),
+                before.queue_manager(),
+            );
+            assert_eq!(
+                Restrictions::new(objects, &script).is_missed(objects, &script[0], reason),
+                is_missed,
+                "{script:?}"
+            );
+        }
     }
 
     #[test]

@@ -243,6 +243,7 @@ impl ScriptFailures {
                 );
             }
         }
+        found.extend(dependents::of_missing_senders(&moves, [last, intended]));
         let not_run = self
             .restrictions
             .actions()

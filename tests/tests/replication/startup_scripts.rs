@@ -100,4 +100,22 @@ async fn regression_scripts_that_waited_for_a_takeover_discard_no_messages() {
     assert_has(&group.run(3, "config export"), "MAXDEPTH(77)");
     group.switch_to(1).await;
     assert_has(&group.run(3, "config autoconfig"), "3 commands, 0 failed");
+
+    // The new channel was meant to find the queue empty.
+    std::fs::write(
+        &script,
+        "CLEAR QLOCAL(Q)\nDEFINE CHANNEL(SHOP) CHLTYPE(SVRCONN)",
+    )
+    .unwrap();
+    group.terminate(3);
+    group.declare_fault(0, &["FMQ9113W", "FMQ9111E", "FMQ9048W"]);
+    group.restart(3);
+    group.in_sync().await;
+    group.switch_to(3).await;
+    assert_has(
+        &group.nodes.wait_logged(3, "FMQ9048W").await,
+        "cannot purge Q before it gets new readers",
+    );
+    assert!(!group.run(3, "config export").contains("SHOP"));
+    assert_eq!(group.numbers("Q").await, [0, 1, 2]);
 }

@@ -62,7 +62,7 @@ impl InterimAccess<'_> {
 
     /// Whether `other` sends `queue` to the partners that `channel` has in `state`: over that channel, or another to the same address.
     /// After a failure, the address must always match, because its change may be what has failed.
-    fn has_partner(
+    pub(super) fn has_partner(
         &self,
         other: &QueueManager,
         queue: &QueueName,

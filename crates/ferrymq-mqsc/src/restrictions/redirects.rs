@@ -1,4 +1,4 @@
-//! Finds the invalid commands without which a `MOVE` would take its messages to another place.
+//! Finds the failed commands without which a `MOVE` would take its messages to another place.
 
 use std::collections::BTreeSet;
 
@@ -9,52 +9,62 @@ use super::{Restrictions, clauses, exists, is_for_clients, subject};
 use crate::routes::{Route, is_local, sent_queue};
 use crate::{Rehearsal, Statement, parse};
 
-/// False for a command that is valid on `objects`. If that fails, [`crate::ScriptFailures`] knows what it was meant to do.
 pub(super) fn misdirects_move(
     script: &Restrictions,
     objects: &QueueManager,
     command: &str,
 ) -> bool {
-    let passed = passed_queues(script, objects);
+    if script.summary().moved.is_empty() {
+        return false;
+    }
+    let passed = script.passed.get_or_init(|| {
+        let routes = routes_of_moves(script, script.before.clone(), 0);
+        routes.into_iter().flat_map(|it| it.names).collect()
+    });
+    // If a valid change fails, `ScriptFailures` knows what it was meant to do.
     let is_valid = || {
         let action = parse(command).ok().and_then(|it| it.action());
         action.is_some_and(|it| Rehearsal::of(objects).apply(it).is_ok())
     };
-    (finds_other_route(objects, &passed, command)
-        || changes_address(script, objects, &passed, command))
-        && !is_valid()
+    finds_other_route(script, objects, passed, command)
+        || (changes_address(script, objects, passed, command) && !is_valid())
 }
 
-/// The names on the routes of the moves, except of those whose source an earlier run of the script has deleted.
-fn passed_queues(script: &Restrictions, objects: &QueueManager) -> BTreeSet<QueueName> {
-    let summary = script.summary();
-    let is_gone =
-        |name: &QueueName| !is_local(objects, name) && summary.settled.contains(name.as_str());
-    let filled = BTreeSet::from_iter(
-        summary
-            .moved
-            .iter()
-            .filter(|(from, _)| !is_gone(from))
-            .map(|(_, to)| to),
-    );
-    let moves = summary
-        .moved
-        .iter()
-        .filter(|(from, _)| !is_gone(from) || filled.contains(from));
-    moves
-        .flat_map(|(_, to)| Route::of(objects, to).names)
-        .collect()
+/// Rehearses the commands from position `first` on. It leaves out a `MOVE` whose source an earlier run of the script has deleted.
+fn routes_of_moves(script: &Restrictions, mut state: Rehearsal, first: usize) -> Vec<Route> {
+    let mut routes = Vec::new();
+    for statement in script.commands.iter().skip(first).flat_map(|it| parse(it)) {
+        if let Statement::MoveQueue { from, to, .. } = &statement {
+            let objects = state.queue_manager();
+            if is_local(objects, from) || !script.summary().settled.contains(from.as_str()) {
+                routes.push(Route::of(objects, to));
+            }
+        } else if let Some(action) = statement.action() {
+            drop(state.apply(action));
+        }
+    }
+    routes
 }
 
-/// Whether it defines one of the `passed` queues, whose name now leads elsewhere.
-fn finds_other_route(objects: &QueueManager, passed: &BTreeSet<QueueName>, command: &str) -> bool {
+/// Whether it defines one of the `passed` queues, and a later `MOVE` takes another route without it.
+fn finds_other_route(
+    script: &Restrictions,
+    objects: &QueueManager,
+    passed: &BTreeSet<QueueName>,
+    command: &str,
+) -> bool {
     if let Ok(statement) = parse(command)
         && let Statement::Define { name, .. } = &statement
         && let Some(name) = QueueName::new(name).ok().filter(|it| passed.contains(it))
     {
         let mut intended = Rehearsal::of(objects);
         intended.force(statement);
-        return Route::of(intended.queue_manager(), &name) != Route::of(objects, &name);
+        let mut rests = (1..).zip(&script.commands).filter(|(_, it)| *it == command);
+        return Route::of(intended.queue_manager(), &name) != Route::of(objects, &name)
+            && rests.any(|(next, _)| {
+                routes_of_moves(script, intended.clone(), next)
+                    != routes_of_moves(script, Rehearsal::of(objects), next)
+            });
     }
     false
 }

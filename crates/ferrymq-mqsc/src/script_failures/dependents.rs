@@ -95,6 +95,26 @@ pub(super) fn of_old_routes(
     found.collect()
 }
 
+/// The moves to a transmission queue that lacks its intended sender.
+pub(super) fn of_missing_senders(
+    moves: &BTreeMap<usize, Route>,
+    states: [&QueueManager; 2],
+) -> BTreeMap<usize, String> {
+    let [last, intended] = states
+        .map(|all| BTreeSet::from_iter(all.channels.keys().filter_map(|it| sent_queue(all, it))));
+    let found = moves.iter().filter_map(|(position, route)| {
+        let queue = route
+            .names
+            .iter()
+            .find(|it| intended.contains(*it) && !last.contains(*it))?;
+        Some((
+            *position,
+            format!("messages would go to {queue}, which has no sender"),
+        ))
+    });
+    found.collect()
+}
+
 /// The deletions of objects that a `withheld` definition may replace.
 ///
 /// A channel is replaced only by one of its name, a subscription by any other, and a queue by any new route.

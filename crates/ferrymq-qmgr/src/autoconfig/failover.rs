@@ -2,14 +2,53 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_mqsc::{Statement, parse};
-use ferrymq_objects::{AttributeValue, DeleteKind, KeptKind, KeptName, ObjectKind, QueueManager};
-use ferrymq_types::QueueManagerName;
+use ferrymq_engine::Failure;
+use ferrymq_mqsc::{Rehearsal, Statement, opened_queue, parse, purged_queue};
+use ferrymq_objects::{
+    AttributeValue, AuthorityObject, DeleteKind, KeptKind, KeptName, ObjectKind, QueueManager,
+};
+use ferrymq_types::{QueueManagerName, QueueName};
 
-use super::moves::{keep_messages, skip};
+use super::moves::{is_drained, keep_messages, skip};
 use crate::commands::SUBSCRIPTION;
+use crate::engine_thread::handle::unexpected;
+use crate::queue_managers::LocalQueueManager;
 
 const CAUSE: &str = "another replica has been active since this node started";
+
+/// Why the commands must not run without their purges, if they would then expose messages.
+pub(super) async fn exposure(
+    objects: &QueueManager,
+    local: Option<&LocalQueueManager>,
+    commands: &[String],
+) -> Result<Option<String>, Failure> {
+    let (statements, mut kept) = (
+        Vec::from_iter(commands.iter().flat_map(|it| parse(it))),
+        Vec::new(),
+    );
+    for queue in BTreeSet::from_iter(statements.iter().filter_map(purged_queue)) {
+        if !is_drained(local, queue.as_str()).await {
+            kept.push(queue);
+        }
+    }
+    if kept.is_empty() {
+        return Ok(None);
+    }
+    let before = Rehearsal::of(objects);
+    let opened = tokio::task::spawn_blocking(move || {
+        let mut after = before.clone();
+        let others = statements
+            .iter()
+            .filter(|it| purged_queue(it).is_none_or(|it| !kept.contains(&it)));
+        for action in others.filter_map(Statement::action) {
+            drop(after.apply(action));
+        }
+        opened_queue(before.queue_manager(), after.queue_manager(), kept)
+    });
+    Ok(opened.await.map_err(|_| unexpected())?.map(|queue| {
+        format!("{CAUSE}, so they cannot purge {queue} before it gets new readers. Run them with `ferrymq mqsc -f`, or remove the purge")
+    }))
+}
 
 /// Takes out the commands that would discard or repeat messages.
 pub(super) fn spare_all_queues(objects: &QueueManager, commands: &mut [String]) {
@@ -25,19 +64,31 @@ pub(super) fn spare_all_queues(objects: &QueueManager, commands: &mut [String]) 
             }
             Ok(Statement::Delete {
                 kind, name, purge, ..
-            }) => match defined_later.get_mut(&(kind, name)) {
+            }) => match defined_later.get_mut(&(kind, name.clone())) {
                 // Without PURGE, the deletion of a queue could fail, and end a strict script.
-                Some(definition) if purge || kind == DeleteKind::Kind(SUBSCRIPTION) => {
+                Some(definition)
+                    if kind == DeleteKind::Kind(SUBSCRIPTION)
+                        || (purge && !has_own_records(objects, &name)) =>
+                {
                     skip(queue_manager, command, CAUSE);
                     add_replace(objects, definition);
                 }
-                None if purge => keep_messages(queue_manager, command, CAUSE),
+                Some(_) | None if purge => keep_messages(queue_manager, command, CAUSE),
                 // A subscription that is meant to end must get no more publications.
                 Some(_) | None => {}
             },
             Ok(_) | Err(_) => keep_messages(queue_manager, command, CAUSE),
         }
     }
+}
+
+/// Whether the deletion of a queue also deletes authority records.
+fn has_own_records(objects: &QueueManager, queue: &str) -> bool {
+    let mut profiles = objects
+        .authorities
+        .keys()
+        .filter(|it| it.object() == AuthorityObject::Queue);
+    profiles.any(|it| QueueName::new(it.as_str()).ok() == QueueName::new(queue).ok())
 }
 
 /// Lets a `DEFINE` update the object that was not deleted, unless that would delete a managed queue.
@@ -75,6 +126,10 @@ pub(super) fn skip_restarts(queue_manager: &QueueManagerName, commands: &mut [St
     for command in commands.iter_mut().rev() {
         match parse(command) {
             Ok(Statement::StartChannel { name, .. }) => started_later.extend([name.to_string()]),
+            // The STOP may be meant to close the handles of former readers.
+            Ok(Statement::MoveQueue { .. } | Statement::ChangeAuthorities { .. }) => {
+                started_later.clear()
+            }
             // A change of the channel needs its STOP.
             Ok(Statement::Define { kind, name, .. } | Statement::Alter { kind, name, .. })
                 if kind.is_channel() =>
@@ -91,12 +146,13 @@ pub(super) fn skip_restarts(queue_manager: &QueueManagerName, commands: &mut [St
 
 #[cfg(test)]
 mod tests {
-    use ferrymq_mqsc::Rehearsal;
-
     use super::*;
 
     /// `-` marks a skipped command, and `>` precedes a changed one.
     const SCRIPT: &str = "\
+STOP CHANNEL(READERS)
+MOVE QLOCAL(X) TOQLOCAL(Y)
+START CHANNEL(READERS)
 -STOP CHANNEL(SAME)
 STOP CHANNEL(CHANGED)
 STOP CHANNEL(ENDED)
@@ -105,6 +161,8 @@ ALTER CHANNEL(CHANGED) CHLTYPE(RCVR) MCAUSER('few')
 -CLEAR QLOCAL(A)
 -DELETE QLOCAL(A) PURGE
 DEFINE QLOCAL(A) MAXDEPTH(7)>DEFINE QLOCAL(A) MAXDEPTH(7) REPLACE
+DELETE QLOCAL(GRANTED) PURGE>DELETE QLOCAL(GRANTED)
+DEFINE QLOCAL(GRANTED)
 DELETE QLOCAL(B)
 DELETE QLOCAL(C) PURGE>DELETE QLOCAL(C)
 DEFINE QALIAS(C) TARGET(B)
@@ -121,13 +179,15 @@ START CHANNEL(CHANGED)";
     #[test]
     fn another_replica_gets_only_the_commands_that_are_safe_to_run_late() {
         let mut before = Rehearsal::new();
-        for rest in [
-            "(SAME) DESTCLAS(MANAGED)",
-            "(MANAGED) DESTCLAS(MANAGED)",
-            "(PROVIDED) DEST(B)",
+        for command in [
+            "DEFINE SUB(SAME) TOPICSTR('t') DESTCLAS(MANAGED)",
+            "DEFINE SUB(MANAGED) TOPICSTR('t') DESTCLAS(MANAGED)",
+            "DEFINE SUB(PROVIDED) TOPICSTR('t') DEST(B)",
+            "SET AUTHREC PROFILE(GRANTED) OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET)",
         ] {
-            let statement = parse(&format!("DEFINE SUB{rest} TOPICSTR('t')")).unwrap();
-            before.apply(statement.action().unwrap()).unwrap();
+            before
+                .apply(parse(command).unwrap().action().unwrap())
+                .unwrap();
         }
         let pairs = SCRIPT.lines().map(|line| match line.strip_prefix('-') {
             Some(skipped) => (skipped, "PING QMGR"),

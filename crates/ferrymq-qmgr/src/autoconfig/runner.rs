@@ -12,7 +12,7 @@ use tracing::{error, warn};
 use xxhash_rust::xxh3::Xxh3;
 
 use super::channels;
-use super::failover::{skip_restarts, spare_all_queues};
+use super::failover::{exposure, skip_restarts, spare_all_queues};
 use super::moves::{Moves, is_drained, keep_messages, omit};
 use super::progress_file::ProgressFile;
 use super::unfinished::Unfinished;
@@ -530,6 +530,15 @@ async fn run_where_active(
         && (local.is_none() || server.replication().registry().has_been_standby(name))
         && let Some(objects) = host.metadata().definitions().queue_managers.get(name)
     {
+        if let Some(cause) = exposure(objects, local.as_ref(), commands).await? {
+            let mut cancelled = StageResult::default();
+            if rules.is_rehearsal {
+                cancelled.forecast.exposure = Some(cause);
+            } else {
+                cancelled.missed = Some(cause);
+            }
+            return Ok(cancelled);
+        }
         spare_all_queues(objects, commands);
     }
     if let Some(local) = local {
