@@ -510,7 +510,7 @@ mod tests {
                 false,
             ),
             (
-                "DEFINE QLOCAL(R);DELETE QLOCAL(R);DEFINE QREMOTE(R) RNAME(T) RQMNAME(X);#(R)",
+                "DEFINE QLOCAL(R);MOVE QLOCAL(R) TOQLOCAL(A);DELETE QLOCAL(R);DEFINE QREMOTE(R) RNAME(T) RQMNAME(X);#(R)",
                 false,
             ),
             (

@@ -6,6 +6,7 @@ mod first_start;
 mod moves;
 mod progress_file;
 pub(crate) mod runner;
+mod skipped_purges;
 mod unfinished;
 
 use std::collections::BTreeMap;

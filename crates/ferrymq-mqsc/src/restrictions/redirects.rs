@@ -19,7 +19,11 @@ pub(super) fn misdirects_move(
     }
     let passed = script.passed.get_or_init(|| {
         let routes = routes_of_moves(script, script.before.clone(), 0);
-        routes.into_iter().flat_map(|it| it.names).collect()
+        routes
+            .into_iter()
+            .flatten()
+            .flat_map(|it| it.names)
+            .collect()
     });
     // If a valid change fails, `ScriptFailures` knows what it was meant to do.
     let is_valid = || {
@@ -30,15 +34,18 @@ pub(super) fn misdirects_move(
         || (changes_address(script, objects, passed, command) && !is_valid())
 }
 
-/// Rehearses the commands from position `first` on. It leaves out a `MOVE` whose source an earlier run of the script has deleted.
-fn routes_of_moves(script: &Restrictions, mut state: Rehearsal, first: usize) -> Vec<Route> {
+/// Rehearses the commands from position `first` on. `None` is a `MOVE` whose source an earlier run of the script has deleted.
+fn routes_of_moves(
+    script: &Restrictions,
+    mut state: Rehearsal,
+    first: usize,
+) -> Vec<Option<Route>> {
     let mut routes = Vec::new();
     for statement in script.commands.iter().skip(first).flat_map(|it| parse(it)) {
         if let Statement::MoveQueue { from, to, .. } = &statement {
             let objects = state.queue_manager();
-            if is_local(objects, from) || !script.summary().settled.contains(from.as_str()) {
-                routes.push(Route::of(objects, to));
-            }
+            let runs = is_local(objects, from) || !script.summary().settled.contains(from.as_str());
+            routes.push(runs.then(|| Route::of(objects, to)));
         } else if let Some(action) = statement.action() {
             drop(state.apply(action));
         }
@@ -62,8 +69,12 @@ fn finds_other_route(
         let mut rests = (1..).zip(&script.commands).filter(|(_, it)| *it == command);
         return Route::of(intended.queue_manager(), &name) != Route::of(objects, &name)
             && rests.any(|(next, _)| {
-                routes_of_moves(script, intended.clone(), next)
-                    != routes_of_moves(script, Rehearsal::of(objects), next)
+                let [meant, taken] = [intended.clone(), Rehearsal::of(objects)]
+                    .map(|it| routes_of_moves(script, it, next));
+                meant
+                    .iter()
+                    .zip(&taken)
+                    .any(|(meant, taken)| taken.is_some() && meant != taken)
             });
     }
     false

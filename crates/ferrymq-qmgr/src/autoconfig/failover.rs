@@ -2,53 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_engine::Failure;
-use ferrymq_mqsc::{Rehearsal, Statement, opened_queue, parse, purged_queue};
+use ferrymq_mqsc::{Statement, parse};
 use ferrymq_objects::{
     AttributeValue, AuthorityObject, DeleteKind, KeptKind, KeptName, ObjectKind, QueueManager,
 };
 use ferrymq_types::{QueueManagerName, QueueName};
 
-use super::moves::{is_drained, keep_messages, skip};
+use super::moves::{keep_messages, skip};
 use crate::commands::SUBSCRIPTION;
-use crate::engine_thread::handle::unexpected;
-use crate::queue_managers::LocalQueueManager;
 
 const CAUSE: &str = "another replica has been active since this node started";
-
-/// Why the commands must not run without their purges, if they would then expose messages.
-pub(super) async fn exposure(
-    objects: &QueueManager,
-    local: Option<&LocalQueueManager>,
-    commands: &[String],
-) -> Result<Option<String>, Failure> {
-    let (statements, mut kept) = (
-        Vec::from_iter(commands.iter().flat_map(|it| parse(it))),
-        Vec::new(),
-    );
-    for queue in BTreeSet::from_iter(statements.iter().filter_map(purged_queue)) {
-        if !is_drained(local, queue.as_str()).await {
-            kept.push(queue);
-        }
-    }
-    if kept.is_empty() {
-        return Ok(None);
-    }
-    let before = Rehearsal::of(objects);
-    let opened = tokio::task::spawn_blocking(move || {
-        let mut after = before.clone();
-        let others = statements
-            .iter()
-            .filter(|it| purged_queue(it).is_none_or(|it| !kept.contains(&it)));
-        for action in others.filter_map(Statement::action) {
-            drop(after.apply(action));
-        }
-        opened_queue(before.queue_manager(), after.queue_manager(), kept)
-    });
-    Ok(opened.await.map_err(|_| unexpected())?.map(|queue| {
-        format!("{CAUSE}, so they cannot purge {queue} before it gets new readers. Run them with `ferrymq mqsc -f`, or remove the purge")
-    }))
-}
 
 /// Takes out the commands that would discard or repeat messages.
 pub(super) fn spare_all_queues(objects: &QueueManager, commands: &mut [String]) {
@@ -146,6 +109,8 @@ pub(super) fn skip_restarts(queue_manager: &QueueManagerName, commands: &mut [St
 
 #[cfg(test)]
 mod tests {
+    use ferrymq_mqsc::Rehearsal;
+
     use super::*;
 
     /// `-` marks a skipped command, and `>` precedes a changed one.

@@ -81,6 +81,31 @@ impl Moves {
             .retain(|it| self.unfinished.iter().any(|(_, to)| to == it));
     }
 
+    /// The queues that are purged as `written`, but not by the `commands`, and whose messages none of this node's moves accounts for.
+    pub(super) fn spared_on_suspicion(
+        &self,
+        written: &[String],
+        commands: &[String],
+    ) -> BTreeSet<QueueName> {
+        let changed = written.iter().zip(commands).filter(|(old, new)| old != new);
+        let mut spared =
+            BTreeSet::from_iter(changed.filter_map(|(it, _)| purged_queue(&parse(it).ok()?)));
+        for statement in written.iter().flat_map(|it| parse(it)) {
+            if let Statement::MoveQueue { from, .. } = statement {
+                spared.remove(&from);
+            }
+        }
+        let targets = self
+            .unfinished
+            .iter()
+            .map(|(_, to)| to)
+            .chain(&self.targets);
+        for target in targets.flat_map(|it| QueueName::new(it)) {
+            spared.remove(&target);
+        }
+        spared
+    }
+
     /// From position `next` on, drops `CLEAR` and `PURGE` for the remembered queues, and for a source after its `MOVE`. That may still
     /// have messages that were refused, locked, late or on another member.
     pub(super) fn spare_queues(

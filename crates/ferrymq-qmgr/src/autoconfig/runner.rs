@@ -12,9 +12,10 @@ use tracing::{error, warn};
 use xxhash_rust::xxh3::Xxh3;
 
 use super::channels;
-use super::failover::{exposure, skip_restarts, spare_all_queues};
+use super::failover::{skip_restarts, spare_all_queues};
 use super::moves::{Moves, is_drained, keep_messages, omit};
 use super::progress_file::ProgressFile;
+use super::skipped_purges::exposure;
 use super::unfinished::Unfinished;
 use crate::commands::CommandServer;
 use crate::commands::stages::{History, Refusal, Rules, RunStage, StageResult, run_stage};
@@ -252,6 +253,9 @@ impl<'a> Runner<'a> {
             let empty = || format!("they are now empty. Restore them, {last_resort}");
             return Ok(was_unsafe.then(|| Ending::Cancelled(unread.unwrap_or_else(empty))));
         }
+        if let Some(ending) = self.check_spared_queues().await {
+            return Ok(Some(ending));
+        }
         if self.is_resumed && unread.is_none() {
             return Ok(None);
         }
@@ -298,6 +302,21 @@ impl<'a> Runner<'a> {
             ))));
         }
         Ok(None)
+    }
+
+    async fn check_spared_queues(&self) -> Option<Ending> {
+        let spared = self
+            .progress
+            .moves
+            .spared_on_suspicion(&self.written, &self.commands);
+        let definitions = self.server.host().metadata().definitions();
+        let objects = definitions.queue_managers.get(self.name)?;
+        let local = self.server.queue_managers().local(self.name);
+        let rest = self.written.get(self.progress.next..)?;
+        match exposure(objects, local.as_ref(), rest, |it| spared.contains(it)).await {
+            Ok(cause) => cause.map(Ending::Cancelled),
+            Err(cause) => Some(Ending::Interrupted(cause.reason)),
+        }
     }
 
     async fn run_stages(&mut self) -> Result<Option<Ending>, RunError> {
@@ -530,7 +549,7 @@ async fn run_where_active(
         && (local.is_none() || server.replication().registry().has_been_standby(name))
         && let Some(objects) = host.metadata().definitions().queue_managers.get(name)
     {
-        if let Some(cause) = exposure(objects, local.as_ref(), commands).await? {
+        if let Some(cause) = exposure(objects, local.as_ref(), commands, |_| true).await? {
             let mut cancelled = StageResult::default();
             if rules.is_rehearsal {
                 cancelled.forecast.exposure = Some(cause);

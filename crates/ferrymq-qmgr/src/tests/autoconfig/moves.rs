@@ -87,6 +87,15 @@ async fn regression_the_queue_behind_the_alias_of_an_unfinished_move_keeps_its_m
         "DELETE QALIAS(VIA)",
     ];
     assert_eq!(run(&rig, &script).await, [3]);
+    // The message that stays must not get new readers.
+    let opening = refusals(
+        &rig,
+        0,
+        &[script[1], "DEFINE CHANNEL(SHOP) CHLTYPE(SVRCONN)"],
+        false,
+    )
+    .await;
+    assert!(opening[&1].lines[0].contains("cannot purge Q before it gets new readers"));
     script[0] = "ALTER QLOCAL(Q) MAXDEPTH(2)";
     for expected in [2, 0] {
         assert_eq!(run(&rig, &script).await, [0; 0]);
