@@ -23,6 +23,7 @@ import org.apache.qpid.jms.provider.AsyncResult;
 import org.apache.qpid.jms.provider.DefaultProviderListener;
 import org.apache.qpid.jms.provider.ProviderConstants.ACK_TYPE;
 import org.apache.qpid.jms.provider.ProviderException;
+import org.apache.qpid.jms.provider.ProviderFuture;
 import org.apache.qpid.jms.provider.ProviderWrapper;
 import org.apache.qpid.jms.provider.WrappedAsyncResult;
 import org.apache.qpid.jms.provider.amqp.AmqpProvider;
@@ -42,6 +43,8 @@ final class Wire extends ProviderWrapper<AmqpProvider> {
     private final Map<JmsSessionId, WireSession> sessions = new ConcurrentHashMap<>();
     private final AtomicReference<ProviderException> failure = new AtomicReference<>();
     private volatile FerryConnection connection;
+    /** The latest step of a reconnect. If the wire fails while that declares a transaction, Qpid JMS would wait for good. */
+    private volatile ProviderFuture restoring;
 
     Wire(AmqpProvider amqp, Origin origin, String clientId) {
         super(amqp);
@@ -98,6 +101,10 @@ final class Wire extends ProviderWrapper<AmqpProvider> {
             connection = (FerryConnection) info.getConnection();
             request.onSuccess();
             return;
+        }
+        // The application's calls have a wrapper of the failover, which repeats them.
+        if (request instanceof ProviderFuture step) {
+            restoring = step;
         }
         if (resource instanceof JmsConsumerInfo consumer && consumer.isDurable()) {
             connection.connector().noteDurableSubscriber(consumer);
@@ -255,6 +262,7 @@ final class Wire extends ProviderWrapper<AmqpProvider> {
     public void onConnectionFailure(ProviderException cause) {
         failure.compareAndSet(null, cause);
         super.onConnectionFailure(cause);
+        Optional.ofNullable(restoring).ifPresent(step -> step.onFailure(cause));
         endRequests("the connection was lost: " + cause.getMessage());
     }
 

@@ -60,6 +60,28 @@ class Commits {
     }
 
     @Test
+    void aTransactedSessionSurvivesASecondFailureAtAnyStepOfItsReconnect() throws Exception {
+        Queue queue = Site.queue("");
+        try (Relay relay = new Relay(); Connection connection = relay.factory().createConnection()) {
+            connection.start();
+            Session session = connection.createSession(Session.SESSION_TRANSACTED);
+            MessageProducer producer = session.createProducer(queue);
+            MessageConsumer consumer = session.createConsumer(queue);
+            boolean wasCut = true;
+            for (int answer = 1; wasCut; answer++) {
+                wasCut = relay.interruptTwice(connection, answer);
+                // The second cut may have followed the reconnect. This call waits for the next one.
+                connection.createSession().close();
+                session.rollback();
+                producer.send(session.createTextMessage("payment " + answer));
+                session.commit();
+                assertEquals("payment " + answer, Site.text(consumer.receive(Site.PATIENCE)));
+                session.commit();
+            }
+        }
+    }
+
+    @Test
     void aCommitThatNeverArrivedIsRolledBack() throws Exception {
         Queue queue = Site.queue("");
         try (Relay relay = new Relay(); Connection connection = relay.factory().createConnection()) {

@@ -17,6 +17,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.qpid.jms.JmsConnection;
 import org.apache.qpid.jms.JmsConnectionListener;
 
@@ -28,6 +29,7 @@ final class Relay implements AutoCloseable {
     private final Set<Socket> muted = ConcurrentHashMap.newKeySet();
     private final Semaphore losses = new Semaphore(0);
     private final Semaphore arrivals = new Semaphore(0);
+    private final AtomicInteger answersUntilCut = new AtomicInteger();
     private volatile InetSocketAddress target;
 
     Relay() throws IOException {
@@ -58,6 +60,9 @@ final class Relay implements AutoCloseable {
             to.setTcpNoDelay(true);
             byte[] buffer = new byte[16_384];
             for (int length = from.getInputStream().read(buffer); length >= 0; length = from.getInputStream().read(buffer)) {
+                if (nodes.contains(from) && answersUntilCut.decrementAndGet() == 0) {
+                    break;
+                }
                 if (muted.contains(from)) {
                     losses.release();
                 } else {
@@ -119,6 +124,13 @@ final class Relay implements AutoCloseable {
         ((JmsConnection) connection).addConnectionListener((JmsConnectionListener) listener);
         cut();
         restored.get(Site.PATIENCE, TimeUnit.MILLISECONDS);
+    }
+
+    /** As {@link #interrupt}, and cuts again in place of the node's answer with that number. Returns false if there were fewer. */
+    boolean interruptTwice(Connection connection, int answer) throws Exception {
+        answersUntilCut.set(answer);
+        interrupt(connection);
+        return answersUntilCut.getAndSet(0) <= 0;
     }
 
     @Override
