@@ -8,7 +8,7 @@ mod failover_wait;
 pub(crate) mod hosting;
 mod member_calls;
 mod member_links;
-mod other_groups;
+pub(crate) mod other_groups;
 pub(crate) mod placement;
 mod registry;
 mod replica_task;

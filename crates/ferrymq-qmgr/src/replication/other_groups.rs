@@ -67,14 +67,12 @@ impl Drop for SharedView {
 }
 
 /// Keeps the registry's status of these groups current.
-pub(super) async fn follow(replication: &Replication) {
+pub(crate) async fn follow(replication: &Replication) {
     let (host, registry) = (replication.host(), replication.registry());
     let (mut gossip, mut definitions) = (host.gossip().watch(TOPIC), host.metadata().watch());
     // The entries from which each status was made.
     let mut sources: BTreeMap<QueueManagerName, Vec<Entry>> = BTreeMap::new();
     let mut nodes = host.metadata().nodes();
-    // The open replicas at the last pass; `None` if the gossip or the definitions have changed since.
-    let mut seen = None;
     loop {
         let current = definitions.borrow_and_update().definitions.clone();
         let entries = gossip.borrow_and_update().clone();
@@ -89,7 +87,11 @@ pub(super) async fn follow(replication: &Replication) {
         if !has_gossip {
             let polls = Vec::from_iter(others.map(|name| poll(replication, name)));
             futures::future::join_all(polls).await;
-        } else if seen.as_ref() != Some(&open) {
+        } else {
+            // A status has the names of nodes.
+            if std::mem::replace(&mut nodes, host.metadata().nodes()) != nodes {
+                sources.clear();
+            }
             let mut before = std::mem::take(&mut sources);
             for name in others {
                 let views = || views_of(&entries, name);
@@ -102,20 +104,15 @@ pub(super) async fn follow(replication: &Replication) {
                 });
                 sources.insert(name, source);
             }
-            seen = Some(open.clone());
         }
-        tokio::select! {
-            Ok(()) = gossip.changed() => seen = None,
-            Ok(()) = definitions.changed() => {
-                seen = None;
-                // A status has the names of nodes.
-                let now = host.metadata().nodes();
-                if now != nodes {
-                    nodes = now;
-                    sources.clear();
-                }
+        loop {
+            tokio::select! {
+                Ok(()) = gossip.changed() => break,
+                Ok(()) = definitions.changed() => break,
+                () = next_poll() => if !has_gossip || registry.open() != open {
+                    break;
+                },
             }
-            () = next_poll() => {}
         }
     }
 }

@@ -6,6 +6,7 @@ mod browse_pages;
 mod closed_queues;
 mod closed_senders;
 mod homes;
+mod other_groups;
 mod ownership;
 mod pressure;
 mod queue_names;
