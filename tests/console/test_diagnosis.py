@@ -222,7 +222,9 @@ def test_aliases_ordered_queues_and_subscriptions_keep_a_trace(cluster: Cluster)
         line = cluster.cli(qmgr, *command, "--count=1", f"--wait={PATIENCE}s", "-ondjson")
         return json.loads(line)["body"], context_of(json.loads(line)["properties"])
 
-    # Two of the members forward the put to the queue's home.
+    # The first use makes QM1 the queue's home. The other two members forward their puts to it.
+    with Queue(cluster, "QM1", ordered).connect() as connection:
+        assert connection.get(ordered, timeout=0) is None
     for qmgr, name in [("QM1", "VIA.QM2"), *((it, "TO.ORDERED") for it in cluster.origins)]:
         cluster.cli(qmgr, "put", name, qmgr, *traced)
         assert received("QM1", "get", ordered) == (qmgr, CONTEXT), name
