@@ -83,6 +83,19 @@ fn regression_an_import_follows_the_real_result_of_a_move() {
     );
 }
 
+#[test]
+fn an_import_warns_of_a_locked_message_that_its_move_leaves() {
+    let script = r"
+        echo 'DEFINE QLOCAL(A); DEFINE QLOCAL(B)' >start.mqsc; serve
+        echo 'MOVE QLOCAL(A) TOQLOCAL(B)' >script
+        # The message fills the pipe, and stays locked until it is printed.
+        seq 100000 | ferrymq put A
+        ferrymq get A | { read; ferrymq config import --from ibm script 2>&1; cat >/dev/null; }
+    ";
+    let out = shell::run(&Home::new(), &format!("{NODE}{script}"));
+    assert_has(&out, "FMQ8318W");
+}
+
 /// `#` stands for the number of the round, and `@` for a record of the queue that cannot be deleted.
 const AFTER_A_FAILED_MOVE: [&str; 10] = [
     "DELETE QLOCAL(OLD#)",
