@@ -70,6 +70,7 @@ class Commits {
             boolean wasCut = true;
             for (int answer = 1; wasCut; answer++) {
                 wasCut = relay.interruptTwice(connection, answer);
+                assertTrue(wasCut || answer > 3, "a reconnect has several answers");
                 // The second cut may have followed the reconnect. This call waits for the next one.
                 connection.createSession().close();
                 session.rollback();
