@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_mqsc::{Statement, parse};
+use ferrymq_mqsc::{Rehearsal, Statement, parse};
 use ferrymq_objects::{
     AttributeValue, AuthorityObject, DeleteKind, KeptKind, KeptName, ObjectKind, QueueManager,
 };
@@ -16,6 +16,7 @@ const CAUSE: &str = "another replica has been active since this node started";
 /// Takes out the commands that would discard or repeat messages.
 pub(super) fn spare_all_queues(objects: &QueueManager, commands: &mut [String]) {
     let (queue_manager, mut defined_later) = (&objects.attributes.name, BTreeMap::new());
+    let losing = queues_losing_records(objects, commands);
     for command in commands.iter_mut().rev() {
         match parse(command) {
             Ok(Statement::Define {
@@ -31,7 +32,8 @@ pub(super) fn spare_all_queues(objects: &QueueManager, commands: &mut [String]) 
                 // Without PURGE, the deletion of a queue could fail, and end a strict script.
                 Some(definition)
                     if kind == DeleteKind::Kind(SUBSCRIPTION)
-                        || (purge && !has_own_records(objects, &name)) =>
+                        || (purge
+                            && QueueName::new(&name).is_ok_and(|it| !losing.contains(&it))) =>
                 {
                     skip(queue_manager, command, CAUSE);
                     add_replace(objects, definition);
@@ -45,13 +47,28 @@ pub(super) fn spare_all_queues(objects: &QueueManager, commands: &mut [String]) 
     }
 }
 
-/// Whether the deletion of a queue also deletes authority records.
-fn has_own_records(objects: &QueueManager, queue: &str) -> bool {
-    let mut profiles = objects
-        .authorities
+/// The queues whose `DELETE PURGE` also deletes authority records that the commands do not set again.
+fn queues_losing_records(objects: &QueueManager, commands: &[String]) -> BTreeSet<QueueName> {
+    let statements = Vec::from_iter(commands.iter().flat_map(|it| parse(it)));
+    let purges = |it: &Statement| matches!(it, Statement::Delete { purge: true, .. });
+    if !statements.iter().any(purges) {
+        return BTreeSet::new();
+    }
+    let [intended, kept] = [true, false].map(|deletes| {
+        let mut state = Rehearsal::of(objects);
+        for action in statements
+            .iter()
+            .filter(|it| deletes || !purges(it))
+            .filter_map(Statement::action)
+        {
+            drop(state.apply(action));
+        }
+        state.queue_manager().authorities.clone()
+    });
+    let lost = kept
         .keys()
-        .filter(|it| it.object() == AuthorityObject::Queue);
-    profiles.any(|it| QueueName::new(it.as_str()).ok() == QueueName::new(queue).ok())
+        .filter(|it| it.object() == AuthorityObject::Queue && kept.get(*it) != intended.get(*it));
+    lost.flat_map(|it| QueueName::new(it.as_str())).collect()
 }
 
 /// Lets a `DEFINE` update the object that was not deleted, unless that would delete a managed queue.
@@ -109,12 +126,13 @@ pub(super) fn skip_restarts(queue_manager: &QueueManagerName, commands: &mut [St
 
 #[cfg(test)]
 mod tests {
-    use ferrymq_mqsc::Rehearsal;
-
     use super::*;
 
     /// `-` marks a skipped command, and `>` precedes a changed one.
     const SCRIPT: &str = "\
+-DELETE QLOCAL(RESET) PURGE
+DEFINE QLOCAL(RESET)>DEFINE QLOCAL(RESET) REPLACE
+SET AUTHREC PROFILE(RESET) OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET)
 STOP CHANNEL(READERS)
 MOVE QLOCAL(X) TOQLOCAL(Y)
 START CHANNEL(READERS)
@@ -148,6 +166,9 @@ START CHANNEL(CHANGED)";
             "DEFINE SUB(SAME) TOPICSTR('t') DESTCLAS(MANAGED)",
             "DEFINE SUB(MANAGED) TOPICSTR('t') DESTCLAS(MANAGED)",
             "DEFINE SUB(PROVIDED) TOPICSTR('t') DEST(B)",
+            "DEFINE QLOCAL(RESET)",
+            "SET AUTHREC PROFILE(RESET) OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET)",
+            "DEFINE QLOCAL(GRANTED)",
             "SET AUTHREC PROFILE(GRANTED) OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET)",
         ] {
             before
