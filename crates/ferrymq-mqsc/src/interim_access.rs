@@ -5,6 +5,7 @@ mod arrivals;
 mod object_rights;
 mod readers;
 mod senders;
+mod unpurged;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,9 +22,9 @@ use crate::admission::{Admission, CHANNEL_LIMITS, serves_applications};
 use crate::export::{Definition, Subject, definitions};
 use crate::partial_plans::TUNING;
 use crate::routes::Place;
-pub use after_failure::opened_queue;
 use arrivals::Arrivals;
 use readers::{Outlets, queue_name};
+pub use unpurged::needed_purge;
 
 /// Follows the states of a script that take effect separately.
 #[derive(Debug, Clone)]

@@ -85,7 +85,7 @@ pub use findings::{Finding, FindingKind, findings};
 pub use foreign::{NotReadable, Product, Translated, translate};
 pub use holds::{Diagnosis, Hold, HoldCause};
 pub use inserts::fill_inserts;
-pub use interim_access::{InterimAccess, opened_queue, opens_anything};
+pub use interim_access::{InterimAccess, needed_purge, opens_anything};
 pub use judgement::{Judgement, Verdict};
 pub use list_text::{list_items, list_text};
 pub use managed_queues::deleted_managed_queues;

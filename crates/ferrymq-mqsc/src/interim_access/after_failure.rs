@@ -6,7 +6,7 @@ use ferrymq_types::{ChannelName, QueueName};
 use super::readers::queue_name;
 use super::{InterimAccess, describe, describe_gain, reads};
 use crate::admission::{Admission, serves_applications};
-use crate::routes::{Place, is_local, sent_queue};
+use crate::routes::Place;
 
 impl<'a> InterimAccess<'a> {
     /// For a script that has begun, where each refused command has a cost. An authority that is new and not intended is still unsafe.
@@ -85,30 +85,6 @@ impl<'a> InterimAccess<'a> {
             ))
         })
     }
-}
-
-/// The first of `queues` whose messages may have a reader or partner in `after` that they lack in `before`.
-#[must_use]
-pub fn opened_queue(
-    before: &QueueManager,
-    after: &QueueManager,
-    queues: Vec<QueueName>,
-) -> Option<QueueName> {
-    let mut access = InterimAccess::after_failure(before, after);
-    access.follow(0, after, &[]);
-    let admits_more = access.channels.than_before.since(0).next().is_some();
-    queues
-        .into_iter()
-        .filter(|it| is_local(before, it))
-        .find(|queue| {
-            let mut senders = after
-                .channels
-                .keys()
-                .filter(|it| sent_queue(after, it).as_ref() == Some(queue));
-            admits_more
-                || access.any_new_reader(after, queue).is_some()
-                || senders.any(|it| !access.has_partner(before, queue, after, it))
-        })
 }
 
 pub(super) fn reaches_messages(right: Authority) -> bool {

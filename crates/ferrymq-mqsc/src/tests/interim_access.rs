@@ -288,35 +288,3 @@ fn regression_a_queue_needs_its_closing_record_until_it_is_deleted() {
         Err("PRINCIPAL(eve) has GET on QUEUE(PAY.EU)".to_owned())
     );
 }
-
-#[test]
-fn a_queue_is_opened_by_a_new_reader_channel_or_partner() {
-    let mut before = Rehearsal::new();
-    run(
-        &mut before,
-        &format!(
-            "{BASE};DEFINE QLOCAL(X) USAGE(XMITQ);DEFINE CHANNEL(OUT) CHLTYPE(SDR) CONNAME('a') XMITQ(X)"
-        ),
-    );
-    for (command, expected) in [
-        (
-            "SET AUTHREC PROFILE(PAY.EU) # AUTHADD(BROWSE)",
-            Some("PAY.EU"),
-        ),
-        ("SET AUTHREC PROFILE(IN) # AUTHADD(GET)", Some("PAY.EU")),
-        ("DEFINE CHANNEL(B) CHLTYPE(SVRCONN)", Some("PAY.EU")),
-        ("ALTER CHANNEL(OUT) CHLTYPE(SDR) CONNAME('b')", Some("X")),
-        ("ALTER CHANNEL(OUT) CHLTYPE(SDR) HBINT(1)", None),
-        ("SET AUTHREC PROFILE(PAY.EU) # AUTHADD(PUT)", None),
-        ("SET AUTHREC PROFILE('pay-slips') # AUTHADD(GET)", None),
-    ] {
-        let (mut after, queues) = (
-            before.clone(),
-            ["NONE", "PAY.EU", "X"].map(|it| it.parse().unwrap()),
-        );
-        assert_eq!(run(&mut after, command).len(), 1);
-        let found =
-            crate::opened_queue(before.queue_manager(), after.queue_manager(), queues.into());
-        assert_eq!(found.as_ref().map(QueueName::as_str), expected, "{command}");
-    }
-}

@@ -31,6 +31,7 @@ mod script_messages;
 mod scripts;
 mod shapes;
 mod topics;
+mod unpurged;
 
 use ferrymq_objects::{Command, Definitions, QueueManager};
 use ferrymq_types::{QueueManagerId, QueueManagerName, Timestamp};

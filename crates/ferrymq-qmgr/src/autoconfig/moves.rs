@@ -81,29 +81,35 @@ impl Moves {
             .retain(|it| self.unfinished.iter().any(|(_, to)| to == it));
     }
 
-    /// The queues that are purged as `written`, but not by the `commands`, and whose messages none of this node's moves accounts for.
+    /// The positions of the purges that are `written`, but not among the `commands`, and whose messages none of this node's moves accounts for.
     pub(super) fn spared_on_suspicion(
         &self,
         written: &[String],
         commands: &[String],
-    ) -> BTreeSet<QueueName> {
-        let changed = written.iter().zip(commands).filter(|(old, new)| old != new);
-        let mut spared =
-            BTreeSet::from_iter(changed.filter_map(|(it, _)| purged_queue(&parse(it).ok()?)));
-        for statement in written.iter().flat_map(|it| parse(it)) {
-            if let Statement::MoveQueue { from, .. } = statement {
-                spared.remove(&from);
-            }
-        }
+        next: usize,
+    ) -> BTreeSet<usize> {
         let targets = self
             .unfinished
             .iter()
             .map(|(_, to)| to)
             .chain(&self.targets);
-        for target in targets.flat_map(|it| QueueName::new(it)) {
-            spared.remove(&target);
+        let mut accounted = BTreeSet::from_iter(targets.flat_map(|it| QueueName::new(it)));
+        for (position, command) in written.iter().enumerate() {
+            if let Ok(Statement::MoveQueue { from, .. }) = parse(command)
+                && (position < next || self.unfinished.iter().any(|(it, _)| it == from.as_str()))
+            {
+                accounted.insert(from);
+            }
         }
-        spared
+        let pairs = written.iter().zip(commands).enumerate();
+        let spared = pairs.filter(|(_, (old, new))| {
+            old != new
+                && parse(old)
+                    .ok()
+                    .and_then(|it| purged_queue(&it))
+                    .is_some_and(|it| !accounted.contains(&it))
+        });
+        spared.map(|(position, _)| position).collect()
     }
 
     /// From position `next` on, drops `CLEAR` and `PURGE` for the remembered queues, and for a source after its `MOVE`. That may still

@@ -305,15 +305,20 @@ impl<'a> Runner<'a> {
     }
 
     async fn check_spared_queues(&self) -> Option<Ending> {
+        let next = self.progress.next;
         let spared = self
             .progress
             .moves
-            .spared_on_suspicion(&self.written, &self.commands);
+            .spared_on_suspicion(&self.written, &self.commands, next);
         let definitions = self.server.host().metadata().definitions();
         let objects = definitions.queue_managers.get(self.name)?;
         let local = self.server.queue_managers().local(self.name);
-        let rest = self.written.get(self.progress.next..)?;
-        match exposure(objects, local.as_ref(), rest, |it| spared.contains(it)).await {
+        let rest = self.written.get(next..)?;
+        match exposure(objects, local.as_ref(), rest, |it| {
+            spared.contains(&next.saturating_add(it))
+        })
+        .await
+        {
             Ok(cause) => cause.map(Ending::Cancelled),
             Err(cause) => Some(Ending::Interrupted(cause.reason)),
         }

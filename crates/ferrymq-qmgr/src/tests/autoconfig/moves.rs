@@ -95,7 +95,7 @@ async fn regression_the_queue_behind_the_alias_of_an_unfinished_move_keeps_its_m
         false,
     )
     .await;
-    assert!(opening[&1].lines[0].contains("cannot purge Q before it gets new readers"));
+    assert!(opening[&1].lines[0].contains("cannot purge Q, and messages could"));
     script[0] = "ALTER QLOCAL(Q) MAXDEPTH(2)";
     for expected in [2, 0] {
         assert_eq!(run(&rig, &script).await, [0; 0]);
@@ -119,5 +119,28 @@ async fn regression_a_move_or_clear_names_the_queue_that_is_not_local() {
             "{command}"
         );
     }
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn regression_a_source_that_is_filled_again_is_not_opened_without_its_purge() {
+    let rig = Rig::start().await;
+    assert_eq!(fill(&rig, 0, "PRIVATE").await, 0);
+    let (clear, grant) = (
+        "CLEAR QLOCAL(FAILED)",
+        "SET AUTHREC OBJTYPE(QUEUE) PROFILE(FAILED) PRINCIPAL('bob') AUTHADD(GET)",
+    );
+    let (drain, refill) = (
+        "MOVE QLOCAL(FAILED) TOQLOCAL(Q)",
+        "MOVE QLOCAL(PRIVATE) TOQLOCAL(FAILED)",
+    );
+    let refused = refusals(&rig, 0, &[drain, refill, clear, grant], false).await;
+    assert!(refused[&3].lines[0].contains("cannot purge FAILED"));
+    // Only the second CLEAR is skipped, and it has nothing to discard.
+    assert_eq!(
+        run(&rig, &[refill, clear, drain, clear, grant]).await,
+        [0; 0]
+    );
+    assert_eq!(depth(&rig, 0, "Q").await, Some(0));
     rig.stop().await;
 }

@@ -1,0 +1,198 @@
+//! Follows the messages that stay because a script skips a purge, and finds out whether they get new readers.
+
+use std::collections::BTreeSet;
+
+use ferrymq_authority::EVERYBODY;
+use ferrymq_objects::{Authority, DeleteKind, Entity, ObjectKind, QueueManager};
+use ferrymq_types::QueueName;
+
+use super::InterimAccess;
+use crate::routes::{Place, Route, is_local, sent_queue};
+use crate::{Rehearsal, Statement, purged_queue};
+
+/// The messages that one queue had before the script.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Batch {
+    origin: QueueName,
+    /// Where they are now.
+    queue: QueueName,
+    /// The queue whose skipped purge has kept them from being discarded or moved.
+    kept_by: Option<QueueName>,
+}
+
+/// A run of the script without the skipped purges. An error is the queue whose purge is needed.
+struct Run<'a> {
+    before: &'a QueueManager,
+    state: Rehearsal,
+    batches: BTreeSet<Batch>,
+    /// The queues whose deletion has failed because of kept messages.
+    undeleted: BTreeSet<QueueName>,
+}
+
+/// A queue whose purge cannot be skipped without exposing messages.
+///
+/// Each statement says whether its purge is skipped. The `filled` queues have messages before the script.
+#[must_use]
+pub fn needed_purge(
+    before: &QueueManager,
+    script: &[(Statement, bool)],
+    filled: BTreeSet<QueueName>,
+) -> Option<QueueName> {
+    let batches = filled.into_iter().map(|queue| Batch {
+        origin: queue.clone(),
+        queue,
+        kept_by: None,
+    });
+    let mut intended = Rehearsal::of(before);
+    let mut run = Run {
+        before,
+        state: intended.clone(),
+        batches: batches.collect(),
+        undeleted: BTreeSet::new(),
+    };
+    for (statement, is_skipped) in script {
+        if let Err(queue) = run.step(statement, *is_skipped) {
+            return Some(queue);
+        }
+        drop(statement.action().map(|it| intended.apply(it)));
+    }
+    run.finish(intended.queue_manager()).err()
+}
+
+impl Run<'_> {
+    fn step(&mut self, statement: &Statement, is_skipped: bool) -> Result<(), QueueName> {
+        match purged_queue(statement) {
+            Some(queue) if is_skipped => self.keep(&queue, &queue),
+            Some(queue) => drop(self.take(&queue)?),
+            None => {}
+        }
+        if let Statement::MoveQueue { from, to, add } = statement {
+            self.move_queue(from, to, *add)?;
+        } else if let Statement::Delete {
+            kind: DeleteKind::Kind(ObjectKind::LocalQueue),
+            name,
+            ..
+        } = statement
+            && let Ok(queue) = QueueName::new(name)
+            && self.kept_by(&queue).is_some()
+        {
+            self.undeleted.insert(queue);
+        } else {
+            drop(statement.action().map(|it| self.state.apply(it)));
+        }
+        Ok(())
+    }
+
+    fn kept_by(&self, queue: &QueueName) -> Option<QueueName> {
+        self.batches
+            .iter()
+            .filter(|it| it.queue == *queue)
+            .find_map(|it| it.kept_by.clone())
+    }
+
+    fn keep(&mut self, queue: &QueueName, cause: &QueueName) {
+        for mut batch in Vec::from_iter(self.batches.extract_if(.., |it| it.queue == *queue)) {
+            batch.kept_by.get_or_insert_with(|| cause.clone());
+            self.batches.insert(batch);
+        }
+    }
+
+    /// Removes the messages of a queue, which could be read there until now.
+    fn take(&mut self, queue: &QueueName) -> Result<BTreeSet<Batch>, QueueName> {
+        let taken = self
+            .batches
+            .extract_if(.., |it| it.queue == *queue)
+            .collect();
+        check_readers(self.before, self.state.queue_manager(), &taken)?;
+        Ok(taken)
+    }
+
+    fn move_queue(&mut self, from: &QueueName, to: &QueueName, add: bool) -> Result<(), QueueName> {
+        // Without TYPE(ADD), the target must be empty.
+        if let Some(cause) = self.kept_by(to).filter(|_| !add) {
+            self.keep(from, &cause);
+            return Ok(());
+        }
+        // Its readers may be on another queue manager.
+        if let Some(cause) = self
+            .kept_by(from)
+            .filter(|_| !is_local(self.state.queue_manager(), to))
+        {
+            return Err(cause);
+        }
+        let (moved, state) = (self.take(from)?, self.state.queue_manager());
+        for queue in Route::of(state, to)
+            .places(state)
+            .iter()
+            .filter_map(Place::queue)
+        {
+            self.batches.extend(moved.iter().map(|it| Batch {
+                queue: queue.clone(),
+                ..it.clone()
+            }));
+        }
+        // The MOVE may fail, or leave some of them.
+        self.batches
+            .extend(moved.into_iter().filter(|it| it.kept_by.is_some()));
+        Ok(())
+    }
+
+    fn finish(self, intended: &QueueManager) -> Result<(), QueueName> {
+        let state = self.state.queue_manager();
+        check_readers(self.before, state, &self.batches)?;
+        // A queue that was to be defined again still has its old authority records.
+        let redefined = self
+            .undeleted
+            .into_iter()
+            .filter(|it| is_local(intended, it));
+        let later = redefined.map(|queue| Batch {
+            origin: queue.clone(),
+            kept_by: Some(queue.clone()),
+            queue,
+        });
+        check_readers(intended, state, &later.collect())
+    }
+}
+
+/// Fails if kept messages have a reader or partner in `state` that their origin lacks in `allowed`.
+fn check_readers(
+    allowed: &QueueManager,
+    state: &QueueManager,
+    batches: &BTreeSet<Batch>,
+) -> Result<(), QueueName> {
+    let mut kept = batches.iter().filter(|it| it.kept_by.is_some()).peekable();
+    if kept.peek().is_none() {
+        return Ok(());
+    }
+    let mut access = InterimAccess::after_failure(allowed, state);
+    access.follow(0, state, &[]);
+    let admits_more = access.channels.than_before.since(0).next().is_some()
+        || access
+            .objects
+            .than_before
+            .since(0)
+            .any(|(_, gain, _)| matches!(gain, Some((_, Authority::Connect))));
+    let everybody = Entity::Group(EVERYBODY.to_owned());
+    let records = allowed
+        .authorities
+        .values()
+        .chain(state.authorities.values());
+    let entities = BTreeSet::from_iter(records.flat_map(|it| it.keys()).chain([&everybody]));
+    let opened = kept.find(|batch| {
+        let [origin, place] = [&batch.origin, &batch.queue].map(|it| Place::Queue(it.clone()));
+        let is_new = |entity, right| {
+            access.can_read(state, entity, right, &place)
+                && !access.can_read(allowed, entity, right, &origin)
+        };
+        let mut senders = state
+            .channels
+            .keys()
+            .filter(|it| sent_queue(state, it).as_ref() == Some(&batch.queue));
+        admits_more
+            || entities
+                .iter()
+                .any(|it| is_new(it, Authority::Get) || is_new(it, Authority::Browse))
+            || senders.any(|it| !access.has_partner(allowed, &batch.origin, state, it))
+    });
+    opened.and_then(|it| it.kept_by.clone()).map_or(Ok(()), Err)
+}
