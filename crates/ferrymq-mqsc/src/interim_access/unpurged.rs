@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use ferrymq_authority::EVERYBODY;
-use ferrymq_objects::{Authority, DeleteKind, Entity, ObjectKind, QueueManager};
+use ferrymq_objects::{Authority, DeleteKind, Entity, ObjectKind, Queue, QueueManager};
 use ferrymq_types::QueueName;
 
-use super::InterimAccess;
+use super::{InterimAccess, opens_anything};
 use crate::routes::{Place, Route, is_local, sent_queue};
 use crate::{Rehearsal, Statement, purged_queue};
 
@@ -27,6 +27,9 @@ struct Run<'a> {
     batches: BTreeSet<Batch>,
     /// The queues whose deletion has failed because of kept messages.
     undeleted: BTreeSet<QueueName>,
+    /// Whether each `MOVE` of kept messages leaves some of them.
+    moves_partly: bool,
+    has_moved: bool,
 }
 
 /// A queue whose purge cannot be skipped without exposing messages.
@@ -43,20 +46,26 @@ pub fn needed_purge(
         queue,
         kept_by: None,
     });
-    let mut intended = Rehearsal::of(before);
-    let mut run = Run {
-        before,
-        state: intended.clone(),
-        batches: batches.collect(),
-        undeleted: BTreeSet::new(),
-    };
-    for (statement, is_skipped) in script {
-        if let Err(queue) = run.step(statement, *is_skipped) {
-            return Some(queue);
-        }
-        drop(statement.action().map(|it| intended.apply(it)));
+    let (batches, mut intended) = (BTreeSet::from_iter(batches), Rehearsal::of(before));
+    for action in script.iter().filter_map(|(it, _)| it.action()) {
+        drop(intended.apply(action));
     }
-    run.finish(intended.queue_manager()).err()
+    [false, true].into_iter().find_map(|moves_partly| {
+        let mut run = Run {
+            before,
+            state: Rehearsal::of(before),
+            batches: batches.clone(),
+            undeleted: BTreeSet::new(),
+            moves_partly,
+            has_moved: false,
+        };
+        let steps = script
+            .iter()
+            .try_for_each(|(it, is_skipped)| run.step(it, *is_skipped));
+        steps
+            .and_then(|()| run.finish(intended.queue_manager()))
+            .err()
+    })
 }
 
 impl Run<'_> {
@@ -74,13 +83,17 @@ impl Run<'_> {
             ..
         } = statement
             && let Ok(queue) = QueueName::new(name)
-            && self.kept_by(&queue).is_some()
+            && self.has_messages(&queue)
         {
-            self.undeleted.insert(queue);
+            self.undeleted.extend(self.kept_by(&queue).map(|_| queue));
         } else {
             drop(statement.action().map(|it| self.state.apply(it)));
         }
         Ok(())
+    }
+
+    fn has_messages(&self, queue: &QueueName) -> bool {
+        self.batches.iter().any(|it| it.queue == *queue)
     }
 
     fn kept_by(&self, queue: &QueueName) -> Option<QueueName> {
@@ -108,9 +121,13 @@ impl Run<'_> {
     }
 
     fn move_queue(&mut self, from: &QueueName, to: &QueueName, add: bool) -> Result<(), QueueName> {
-        // Without TYPE(ADD), the target must be empty.
-        if let Some(cause) = self.kept_by(to).filter(|_| !add) {
-            self.keep(from, &cause);
+        self.has_moved = true;
+        // Without TYPE(ADD), the target must be an empty local queue.
+        let target = self.state.queue_manager().queues.get(to);
+        if !add && (self.has_messages(to) || !matches!(target, Some(Queue::Local(_)) | None)) {
+            if let Some(cause) = self.kept_by(to) {
+                self.keep(from, &cause);
+            }
             return Ok(());
         }
         // Its readers may be on another queue manager.
@@ -131,16 +148,20 @@ impl Run<'_> {
                 ..it.clone()
             }));
         }
-        // The MOVE may fail, or leave some of them.
-        self.batches
-            .extend(moved.into_iter().filter(|it| it.kept_by.is_some()));
+        if self.moves_partly {
+            self.batches
+                .extend(moved.into_iter().filter(|it| it.kept_by.is_some()));
+        }
         Ok(())
     }
 
     fn finish(self, intended: &QueueManager) -> Result<(), QueueName> {
         let state = self.state.queue_manager();
         check_readers(self.before, state, &self.batches)?;
-        // A queue that was to be defined again still has its old authority records.
+        // A queue that was to be defined again still has its old readers. Cancelling helps only if they could get other messages.
+        if self.undeleted.is_empty() || !(self.has_moved || opens_anything(self.before, state)) {
+            return Ok(());
+        }
         let redefined = self
             .undeleted
             .into_iter()

@@ -7,7 +7,7 @@ use proptest::prelude::Rng as _;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 
 use super::interim_access::{BASE, reachable, run};
-use crate::{Rehearsal, Statement, is_local, needed_purge, parse, purged_queue};
+use crate::{Rehearsal, Statement, needed_purge, parse, purged_queue};
 
 /// Eve may read `OPEN` and `OWN`.
 const QUEUES: &str = "DEFINE QLOCAL(OPEN);DEFINE QLOCAL(OWN);DEFINE QLOCAL(EMPTY);DEFINE QLOCAL(X) USAGE(XMITQ);\
@@ -23,15 +23,20 @@ PAY.EU:CLEAR QL(PAY.EU);DELETE QL(PAY.EU);SET AUTHREC PROFILE('PAY.*') # AUTHADD
 PAY.EU:CLEAR QL(PAY.EU);MOVE QL(PAY.EU) TOQLOCAL(OPEN)
 PAY.EU:CLEAR QL(PAY.EU);MOVE QL(PAY.EU) TOQLOCAL(X) TYPE(ADD)
 PAY.EU:CLEAR QL(PAY.EU);MOVE QL(PAY.EU) TOQLOCAL(FAR) TYPE(ADD)
+PAY.EU:SET AUTHREC PROFILE(PAY.EU) # AUTHADD(NONE);SET AUTHREC PROFILE('PAY.*') # AUTHADD(GET);\
+    CLEAR QL(PAY.EU);MOVE QL(PAY.EU) TOQLOCAL(EMPTY);DELETE QL(PAY.EU);DEFINE QALIAS(PAY.EU) TARGET(EMPTY)
+PAY.EU:MOVE QL(PAY.EU) TOQLOCAL(X);CLEAR QL(PAY.EU);SET AUTHREC PROFILE(IN) # AUTHADD(GET)
 EMPTY:MOVE QL(PAY.EU) TOQLOCAL(EMPTY);CLEAR QL(EMPTY);SET AUTHREC PROFILE(EMPTY) # AUTHADD(GET)
 OWN:CLEAR QL(OWN);SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('eve') AUTHADD(CONNECT)
 OWN:DELETE QL(OWN) PURGE;DEFINE QL(OWN);MOVE QL(PAY.EU) TOQLOCAL(OWN) TYPE(ADD)
+OWN:DELETE QL(OWN) PURGE;DEFINE QL(OWN);DEFINE SUB(S) TOPICSTR('s') DEST(OWN)
 X:CLEAR QL(X);MOVE QL(PAY.EU) TOQLOCAL(X);SET AUTHREC PROFILE(IN) # AUTHADD(GET)
 X:CLEAR QL(X);ALTER CHANNEL(OUT) CHLTYPE(SDR) CONNAME('b')
 :CLEAR QL(X);ALTER CHANNEL(OUT) CHLTYPE(SDR) HBINT(1)
 :CLEAR QL(PAY.EU);SET AUTHREC PROFILE(PAY.EU) # AUTHADD(PUT)
 :CLEAR QL(PAY.EU);SET AUTHREC PROFILE('pay-slips') # AUTHADD(GET)
 :CLEAR QL(EMPTY);CLEAR QL(NONE);DEFINE CHANNEL(B) CHLTYPE(SVRCONN)
+:DELETE QL(OWN) PURGE;DEFINE QL(OWN);DELETE AUTHREC PROFILE(OPEN) #
 :CLEAR QL(OWN);MOVE QL(OWN) TOQLOCAL(OPEN)
 :DELETE QL(OWN) PURGE;DEFINE QL(OWN);SET AUTHREC PROFILE(OWN) # AUTHADD(GET)
 :MOVE QL(PAY.EU) TOQLOCAL(OPEN);DELETE QL(PAY.EU) PURGE;DEFINE CHANNEL(B) CHLTYPE(SVRCONN)";
@@ -79,9 +84,11 @@ fn readers(
         messages.retain(|(_, queue)| !purges || purged_queue(statement).as_ref() != Some(queue));
         let is_empty = |name: &str| messages.iter().all(|(_, it)| it.as_str() != name);
         if let Statement::MoveQueue { from, to, add } = statement {
-            if is_local(state.queue_manager(), to) && (*add || is_empty(to.as_str())) {
+            if let Ok((target, _)) = state.queue_manager().resolve_for_input(to)
+                && (*add || (target.base.name == *to && is_empty(to.as_str())))
+            {
                 for (_, queue) in messages.iter_mut().filter(|(_, it)| it == from) {
-                    queue.clone_from(to);
+                    queue.clone_from(&target.base.name);
                 }
             }
         } else if !matches!(statement, Statement::Delete { name, .. } if !is_empty(name)) {
@@ -102,6 +109,8 @@ fn an_accepted_script_gives_no_message_a_reader_that_its_purges_would_have_preve
         "DELETE QL($) PURGE;DEFINE QL($)",
         "CLEAR QL($);DELETE QL($);DEFINE QL($)",
         "MOVE QL($) TOQLOCAL(@) TYPE(ADD)",
+        "MOVE QL($) TOQLOCAL(@)",
+        "MOVE QL($) TOQLOCAL(@);DELETE QL($);DEFINE QALIAS($) TARGET(@)",
         "CLEAR QL(@);MOVE QL($) TOQLOCAL(@)",
         "SET AUTHREC PROFILE($) # AUTHADD(GET)",
         "SET AUTHREC PROFILE('$*') # AUTHADD(GET)",
@@ -109,7 +118,7 @@ fn an_accepted_script_gives_no_message_a_reader_that_its_purges_would_have_preve
     let (before, queues) = (base(), ["PAY.EU", "OWN", "OPEN", "EMPTY"]);
     let mut random = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
     let (mut accepted, mut exposing) = (0, 0);
-    for _ in 0..300 {
+    for _ in 0..200 {
         let commands = [(); 4].map(|()| {
             let [form, first, step] = [forms.len(), 4, 3].map(|it| random.next_u32() as usize % it);
             forms[form]

@@ -29,6 +29,23 @@ impl Moves {
         self.unfinished.is_empty() && self.targets.is_empty()
     }
 
+    /// The command, with `TYPE(ADD)` if it is an unfinished `MOVE`.
+    pub(super) fn continued(&self, command: &str) -> String {
+        if let Ok(Statement::MoveQueue { from, to, .. }) = parse(command)
+            && self
+                .unfinished
+                .contains(&(from.to_string(), to.to_string()))
+        {
+            return Statement::MoveQueue {
+                from,
+                to,
+                add: true,
+            }
+            .to_string();
+        }
+        command.to_owned()
+    }
+
     /// Takes the first command of the next stage, and gives an unfinished `MOVE` its `TYPE(ADD)`. Returns the source if it moves messages.
     pub(super) fn before(
         &mut self,
@@ -36,11 +53,11 @@ impl Moves {
         name: &QueueManagerName,
         command: &mut String,
     ) -> Option<String> {
+        *command = self.continued(command);
         let Ok(Statement::MoveQueue { from, to, add }) = parse(command) else {
             return None;
         };
         let queues = (from.to_string(), to.to_string());
-        let add = add || self.unfinished.contains(&queues);
         add.then(|| {
             let definitions = host.metadata().definitions();
             if !definitions
@@ -50,7 +67,6 @@ impl Moves {
             {
                 self.indirect.insert(to.to_string());
             }
-            *command = Statement::MoveQueue { from, to, add }.to_string();
             self.unfinished.insert(queues.clone());
             self.targets.insert(queues.1);
             queues.0

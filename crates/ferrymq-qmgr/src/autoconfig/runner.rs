@@ -313,8 +313,9 @@ impl<'a> Runner<'a> {
         let definitions = self.server.host().metadata().definitions();
         let objects = definitions.queue_managers.get(self.name)?;
         let local = self.server.queue_managers().local(self.name);
-        let rest = self.written.get(next..)?;
-        match exposure(objects, local.as_ref(), rest, |it| {
+        let rest = self.written.get(next..)?.iter();
+        let rest = Vec::from_iter(rest.map(|it| self.progress.moves.continued(it)));
+        match exposure(objects, local.as_ref(), &rest, |it| {
             spared.contains(&next.saturating_add(it))
         })
         .await

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use ferrymq_engine::Failure;
-use ferrymq_mqsc::{emptied_queue, is_local, needed_purge, parse, purged_queue};
+use ferrymq_mqsc::{Statement, is_local, needed_purge, parse, purged_queue};
 use ferrymq_objects::QueueManager;
 
 use super::moves::is_drained;
@@ -28,7 +28,15 @@ pub(super) async fn exposure(
         return Ok(None);
     }
     let mut filled = BTreeSet::new();
-    for queue in BTreeSet::from_iter(script.iter().filter_map(|(it, _)| emptied_queue(it))) {
+    let mut named = BTreeSet::from_iter(script.iter().filter_map(|(it, _)| purged_queue(it)));
+    for (statement, _) in &script {
+        if let Statement::MoveQueue { from, to, .. } = statement {
+            named.insert(from.clone());
+            // A target of unknown depth must not make its MOVE seem to fail.
+            named.extend(local.map(|_| to.clone()));
+        }
+    }
+    for queue in named {
         let may_be_dynamic = local.is_some() && !objects.queues.contains_key(&queue);
         if (is_local(objects, &queue) || may_be_dynamic) && !is_drained(local, queue.as_str()).await
         {

@@ -144,3 +144,25 @@ async fn regression_a_source_that_is_filled_again_is_not_opened_without_its_purg
     assert_eq!(depth(&rig, 0, "Q").await, Some(0));
     rig.stop().await;
 }
+
+#[tokio::test]
+async fn an_unfinished_move_is_expected_to_empty_its_source() {
+    let rig = Rig::start().await;
+    for queue in ["PRIVATE", "PRIVATE", "FAILED"] {
+        assert_eq!(fill(&rig, 0, queue).await, 0);
+    }
+    let script = [
+        "ALTER QLOCAL(Q) MAXDEPTH(2)",
+        "MOVE QLOCAL(PRIVATE) TOQLOCAL(Q)",
+        "MOVE QLOCAL(FAILED) TOQLOCAL(PRIVATE)",
+        "CLEAR QLOCAL(FAILED)",
+        "DEFINE CHANNEL(SHOP) CHLTYPE(SVRCONN)",
+    ];
+    assert_eq!(
+        run(&rig, &["ALTER QLOCAL(Q) MAXDEPTH(1)", script[1]]).await,
+        [1]
+    );
+    assert_eq!(run(&rig, &script).await, [0; 0]);
+    assert_eq!(depth(&rig, 0, "PRIVATE").await, Some(1));
+    rig.stop().await;
+}
