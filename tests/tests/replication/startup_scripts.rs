@@ -114,7 +114,7 @@ async fn regression_scripts_that_waited_for_a_takeover_discard_no_messages() {
     group.switch_to(3).await;
     assert_has(
         &group.nodes.wait_logged(3, "FMQ9048W").await,
-        "cannot purge Q, and messages could",
+        "cannot purge Q, and messages could then reach unintended readers",
     );
     assert!(!group.run(3, "config export").contains("SHOP"));
     assert_eq!(group.numbers("Q").await, [0, 1, 2]);

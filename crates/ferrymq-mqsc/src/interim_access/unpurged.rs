@@ -12,7 +12,7 @@ use crate::{Rehearsal, Statement, purged_queue};
 
 /// The messages that one queue had before the script.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Batch {
+struct Backlog {
     origin: QueueName,
     /// Where they are now.
     queue: QueueName,
@@ -24,12 +24,11 @@ struct Batch {
 struct Run<'a> {
     before: &'a QueueManager,
     state: Rehearsal,
-    batches: BTreeSet<Batch>,
+    backlogs: BTreeSet<Backlog>,
     /// The queues whose deletion has failed because of kept messages.
     undeleted: BTreeSet<QueueName>,
     /// Whether each `MOVE` of kept messages leaves some of them.
     moves_partly: bool,
-    has_moved: bool,
 }
 
 /// A queue whose purge cannot be skipped without exposing messages.
@@ -41,29 +40,31 @@ pub fn needed_purge(
     script: &[(Statement, bool)],
     filled: BTreeSet<QueueName>,
 ) -> Option<QueueName> {
-    let batches = filled.into_iter().map(|queue| Batch {
+    let backlogs = filled.into_iter().map(|queue| Backlog {
         origin: queue.clone(),
         queue,
         kept_by: None,
     });
-    let (batches, mut intended) = (BTreeSet::from_iter(batches), Rehearsal::of(before));
+    let (backlogs, mut intended) = (BTreeSet::from_iter(backlogs), Rehearsal::of(before));
     for action in script.iter().filter_map(|(it, _)| it.action()) {
         drop(intended.apply(action));
     }
+    let has_move = script
+        .iter()
+        .any(|(it, _)| matches!(it, Statement::MoveQueue { .. }));
     [false, true].into_iter().find_map(|moves_partly| {
         let mut run = Run {
             before,
             state: Rehearsal::of(before),
-            batches: batches.clone(),
+            backlogs: backlogs.clone(),
             undeleted: BTreeSet::new(),
             moves_partly,
-            has_moved: false,
         };
         let steps = script
             .iter()
             .try_for_each(|(it, is_skipped)| run.step(it, *is_skipped));
         steps
-            .and_then(|()| run.finish(intended.queue_manager()))
+            .and_then(|()| run.finish(intended.queue_manager(), has_move))
             .err()
     })
 }
@@ -93,27 +94,27 @@ impl Run<'_> {
     }
 
     fn has_messages(&self, queue: &QueueName) -> bool {
-        self.batches.iter().any(|it| it.queue == *queue)
+        self.backlogs.iter().any(|it| it.queue == *queue)
     }
 
     fn kept_by(&self, queue: &QueueName) -> Option<QueueName> {
-        self.batches
+        self.backlogs
             .iter()
             .filter(|it| it.queue == *queue)
             .find_map(|it| it.kept_by.clone())
     }
 
     fn keep(&mut self, queue: &QueueName, cause: &QueueName) {
-        for mut batch in Vec::from_iter(self.batches.extract_if(.., |it| it.queue == *queue)) {
-            batch.kept_by.get_or_insert_with(|| cause.clone());
-            self.batches.insert(batch);
+        for mut backlog in Vec::from_iter(self.backlogs.extract_if(.., |it| it.queue == *queue)) {
+            backlog.kept_by.get_or_insert_with(|| cause.clone());
+            self.backlogs.insert(backlog);
         }
     }
 
     /// Removes the messages of a queue, which could be read there until now.
-    fn take(&mut self, queue: &QueueName) -> Result<BTreeSet<Batch>, QueueName> {
+    fn take(&mut self, queue: &QueueName) -> Result<BTreeSet<Backlog>, QueueName> {
         let taken = self
-            .batches
+            .backlogs
             .extract_if(.., |it| it.queue == *queue)
             .collect();
         check_readers(self.before, self.state.queue_manager(), &taken)?;
@@ -121,7 +122,6 @@ impl Run<'_> {
     }
 
     fn move_queue(&mut self, from: &QueueName, to: &QueueName, add: bool) -> Result<(), QueueName> {
-        self.has_moved = true;
         // Without TYPE(ADD), the target must be an empty local queue.
         let target = self.state.queue_manager().queues.get(to);
         if !add && (self.has_messages(to) || !matches!(target, Some(Queue::Local(_)) | None)) {
@@ -143,30 +143,30 @@ impl Run<'_> {
             .iter()
             .filter_map(Place::queue)
         {
-            self.batches.extend(moved.iter().map(|it| Batch {
+            self.backlogs.extend(moved.iter().map(|it| Backlog {
                 queue: queue.clone(),
                 ..it.clone()
             }));
         }
         if self.moves_partly {
-            self.batches
+            self.backlogs
                 .extend(moved.into_iter().filter(|it| it.kept_by.is_some()));
         }
         Ok(())
     }
 
-    fn finish(self, intended: &QueueManager) -> Result<(), QueueName> {
+    fn finish(self, intended: &QueueManager, has_move: bool) -> Result<(), QueueName> {
         let state = self.state.queue_manager();
-        check_readers(self.before, state, &self.batches)?;
+        check_readers(self.before, state, &self.backlogs)?;
         // A queue that was to be defined again still has its old readers. Cancelling helps only if they could get other messages.
-        if self.undeleted.is_empty() || !(self.has_moved || opens_anything(self.before, state)) {
+        if self.undeleted.is_empty() || !(has_move || opens_anything(self.before, state)) {
             return Ok(());
         }
         let redefined = self
             .undeleted
             .into_iter()
             .filter(|it| is_local(intended, it));
-        let later = redefined.map(|queue| Batch {
+        let later = redefined.map(|queue| Backlog {
             origin: queue.clone(),
             kept_by: Some(queue.clone()),
             queue,
@@ -179,9 +179,9 @@ impl Run<'_> {
 fn check_readers(
     allowed: &QueueManager,
     state: &QueueManager,
-    batches: &BTreeSet<Batch>,
+    backlogs: &BTreeSet<Backlog>,
 ) -> Result<(), QueueName> {
-    let mut kept = batches.iter().filter(|it| it.kept_by.is_some()).peekable();
+    let mut kept = backlogs.iter().filter(|it| it.kept_by.is_some()).peekable();
     if kept.peek().is_none() {
         return Ok(());
     }
@@ -199,8 +199,8 @@ fn check_readers(
         .values()
         .chain(state.authorities.values());
     let entities = BTreeSet::from_iter(records.flat_map(|it| it.keys()).chain([&everybody]));
-    let opened = kept.find(|batch| {
-        let [origin, place] = [&batch.origin, &batch.queue].map(|it| Place::Queue(it.clone()));
+    let opened = kept.find(|backlog| {
+        let [origin, place] = [&backlog.origin, &backlog.queue].map(|it| Place::Queue(it.clone()));
         let is_new = |entity, right| {
             access.can_read(state, entity, right, &place)
                 && !access.can_read(allowed, entity, right, &origin)
@@ -208,12 +208,12 @@ fn check_readers(
         let mut senders = state
             .channels
             .keys()
-            .filter(|it| sent_queue(state, it).as_ref() == Some(&batch.queue));
+            .filter(|it| sent_queue(state, it).as_ref() == Some(&backlog.queue));
         admits_more
             || entities
                 .iter()
                 .any(|it| is_new(it, Authority::Get) || is_new(it, Authority::Browse))
-            || senders.any(|it| !access.has_partner(allowed, &batch.origin, state, it))
+            || senders.any(|it| !access.has_partner(allowed, &backlog.origin, state, it))
     });
     opened.and_then(|it| it.kept_by.clone()).map_or(Ok(()), Err)
 }
