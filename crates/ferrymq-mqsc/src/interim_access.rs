@@ -2,6 +2,7 @@
 
 mod after_failure;
 mod arrivals;
+mod leftovers;
 mod object_rights;
 mod readers;
 mod senders;

@@ -42,6 +42,7 @@ pub struct Restrictions {
     summary: OnceLock<Summary>,
     /// The names on the routes of its moves.
     passed: OnceLock<BTreeSet<QueueName>>,
+    intended: OnceLock<Box<Rehearsal>>,
 }
 
 /// What a script does, by the names of objects. The queue manager has the empty name.
@@ -106,7 +107,7 @@ impl Restrictions {
         Self::after(before, commands, &[])
     }
 
-    /// For the rest of a script, whose earlier part had these moves and changes of authority records.
+    /// For the rest of a script, whose earlier part had these moves, and changes of authority records and partners.
     #[must_use]
     pub fn after(before: &QueueManager, commands: &[String], earlier: &[String]) -> Self {
         Self {
@@ -115,6 +116,7 @@ impl Restrictions {
             earlier: earlier.to_vec(),
             summary: OnceLock::new(),
             passed: OnceLock::new(),
+            intended: OnceLock::new(),
         }
     }
 
@@ -129,6 +131,28 @@ impl Restrictions {
 
     pub(crate) fn commands(&self) -> &[String] {
         &self.commands
+    }
+
+    /// The definitions if every valid command succeeds.
+    pub(crate) fn intended(&self) -> &QueueManager {
+        let last = self.intended.get_or_init(|| {
+            let mut state = Box::new(self.before.clone());
+            for (_, action) in self.actions() {
+                drop(state.apply(action.clone()));
+            }
+            state
+        });
+        last.queue_manager()
+    }
+
+    pub(crate) fn earlier(&self) -> &[String] {
+        &self.earlier
+    }
+
+    /// For a script that is read while it runs.
+    pub(crate) fn push(&mut self, command: &str) {
+        self.commands.push(command.to_owned());
+        (self.summary, self.passed, self.intended) = Default::default();
     }
 
     /// Whether a restriction is missing if `command` fails on `objects` with `reason`. The usual answers to a script that has run before do not count.
@@ -278,6 +302,20 @@ impl Restrictions {
 /// Whether a deletion that fails with `reason` has found its object.
 pub(crate) fn object_stays(reason: ReasonCode) -> bool {
     !(UNKNOWN.contains(&reason) || reason == mqrccf::OBJECT_WRONG_TYPE)
+}
+
+/// The queue that a `MOVE`, `CLEAR` or `DELETE PURGE` with a syntax error names.
+pub(crate) fn queue_of_invalid_command(command: &str) -> Option<QueueName> {
+    let clauses = clauses(command);
+    let empties = clauses
+        .iter()
+        .any(|it| matches!(it.keyword.as_str(), "MOVE" | "TOQLOCAL" | "CLEAR" | "PURGE"));
+    QueueName::new(value(
+        clauses
+            .get(1)
+            .filter(|it| empties && it.keyword.starts_with('Q'))?,
+    ))
+    .ok()
 }
 
 /// The current value, if known, of each access attribute to which the clauses give another.

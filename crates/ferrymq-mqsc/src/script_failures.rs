@@ -1,18 +1,27 @@
 //! Finds the commands that a running script must leave out after a failure. All others still run, because they may complete earlier ones,
 //! such as the `DEFINE SUB` after a `DELETE SUB` (ADR 31).
 
+mod after_purge;
 mod dependents;
+mod leftovers;
 mod trial;
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_objects::{Action, DefinitionKey, KeptKind, ObjectClass, Queue, QueueManager};
+use ferrymq_objects::{
+    Action, AuthorityObject, AuthorityProfile, DefinitionKey, KeptKind, ObjectClass, Queue,
+    QueueManager,
+};
 use ferrymq_types::{ChannelName, QueueName, ReasonCode, mqrccf};
 
 use crate::admission::serves_applications;
+use crate::interim_access::reads;
 use crate::restrictions::object_stays;
 use crate::script_guard::not_run;
 use crate::{Answer, InterimAccess, Rehearsal, Restrictions, Statement, parse};
+pub use after_purge::AfterRefusedPurge;
+pub use leftovers::{Remainder, queue_to_empty, sets_partner};
 use trial::Trial;
 
 /// The failed commands of a script, and the commands that depend on them, by position.
@@ -27,6 +36,9 @@ pub struct ScriptFailures {
     /// Those of them that may have been meant to keep applications from reading.
     missed_for_readers: BTreeSet<usize>,
     withheld: BTreeMap<usize, Answer>,
+    remainders: leftovers::Remainders,
+    /// The first command that was withheld because of a remainder.
+    first_for_leftovers: Option<usize>,
     needs_update: bool,
     /// The commands before this position have run.
     next: usize,
@@ -43,6 +55,8 @@ impl ScriptFailures {
             missed: BTreeSet::new(),
             missed_for_readers: BTreeSet::new(),
             withheld: BTreeMap::new(),
+            remainders: BTreeMap::new(),
+            first_for_leftovers: None,
             needs_update: false,
             next: 0,
         }
@@ -64,13 +78,24 @@ impl ScriptFailures {
             return is_missed;
         }
         let is_valid = Rehearsal::of(objects).apply(action.clone()).is_ok();
-        let restricts = is_missed || (is_valid && changes_channel_or_route(objects, &action));
+        let revokes = queue_to_empty(command)
+            .is_some_and(|it| loses_reader(objects, self.restrictions.intended(), &it));
+        let restricts =
+            is_missed || (is_valid && (revokes || changes_channel_or_route(objects, &action)));
         self.missed.extend(restricts.then_some(position));
         if restricts && may_stop_readers(objects, &action, is_missed) {
             self.missed_for_readers.insert(position);
         }
         // An earlier update has assumed that each valid command runs.
-        self.needs_update |= restricts || (is_valid && !self.missed.is_empty());
+        self.needs_update |=
+            restricts || (is_valid && (!self.missed.is_empty() || self.has_leftovers()));
+        if queue_to_empty(command).is_some() {
+            let entry = self.remainders.entry(position);
+            entry
+                .or_insert_with(|| (command.clone(), Remainder::Here))
+                .1 = Remainder::Here;
+            self.needs_update = true;
+        }
         if let Some(object) = action.key().filter(|_| deletes) {
             let removals = self
                 .restrictions
@@ -82,6 +107,29 @@ impl ScriptFailures {
             self.needs_update |= !self.missed.is_empty();
         }
         is_missed
+    }
+
+    /// Takes what remains on the queue of a command that was to empty it, whether that ran, failed or is skipped. Other commands are ignored.
+    ///
+    /// `written` is the command before any `PURGE` was taken from it.
+    pub fn note_remainder(&mut self, position: usize, written: &str, remainder: Remainder) {
+        if queue_to_empty(written).is_some() {
+            self.remainders
+                .insert(position, (written.to_owned(), remainder));
+            self.needs_update |= remainder != Remainder::Nothing;
+        }
+    }
+
+    fn has_leftovers(&self) -> bool {
+        self.remainders
+            .values()
+            .any(|(_, it)| *it != Remainder::Nothing)
+    }
+
+    /// The answer to the first command that was withheld because messages have remained on a queue.
+    #[must_use]
+    pub fn refusal_for_leftovers(&self) -> Option<&Answer> {
+        self.withheld.get(&self.first_for_leftovers?)
     }
 
     /// A grant may come between a failed deletion and the `DEFINE` that it blocks, so that failure must be known early.
@@ -117,9 +165,9 @@ impl ScriptFailures {
         self.restrictions.commands().len().saturating_sub(remaining)
     }
 
-    /// Withholds the commands from `next` on that would leave access which neither existed before the script, nor would with its restrictions.
+    /// Withholds the commands from `next` on that would leave access which neither existed before the script, nor would without its failures.
     ///
-    /// After a missed restriction, this rehearses the whole script several times.
+    /// After a missed restriction or a remainder, this rehearses the whole script several times.
     pub fn update(&mut self, next: usize) {
         self.next = next;
         if !std::mem::take(&mut self.needs_update) {
@@ -137,12 +185,18 @@ impl ScriptFailures {
         for (position, statement) in &script {
             trial::apply(&mut last, statement, self.missed.contains(position));
         }
-        let access = InterimAccess::after_failure(before.queue_manager(), last.queue_manager());
-        let intended = Trial::run(before, access, &script, &self.missed);
+        let whole = script.clone();
+        let intended = LazyCell::new(|| {
+            let access = InterimAccess::after_failure(before.queue_manager(), last.queue_manager());
+            Trial::run(before, access, &whole, &self.missed)
+        });
         // A withheld command may also have been a restriction.
         loop {
             script.retain(|it, _| !(self.failed.contains(it) || self.withheld.contains_key(it)));
-            let mut found = self.unsafe_commands(&script, &intended).split_off(&next);
+            let mut found = BTreeMap::new();
+            if !self.missed.is_empty() || self.first_for_leftovers.is_some() {
+                found = self.unsafe_commands(&script, &intended).split_off(&next);
+            }
             // A MOVE may be unsafe only because of the messages from an earlier one, so the next round judges it.
             let mut targets = BTreeSet::new();
             found.retain(|position, _| {
@@ -159,14 +213,24 @@ impl ScriptFailures {
                 );
                 is_first
             });
-            found.extend(dependents::premature_deletions(&script, &found).split_off(&next));
+            found.values_mut().for_each(|it| *it = refusal(it));
+            if found.is_empty() {
+                found =
+                    leftovers::unsafe_commands(&self.restrictions, &script, &self.remainders, next);
+                self.first_for_leftovers = self
+                    .first_for_leftovers
+                    .or_else(|| found.keys().next().copied());
+            }
             if found.is_empty() {
                 return;
             }
-            for (position, cause) in found {
-                let text = format!(
-                    "Not run, because a command that controls access has failed, and {cause}. Correct that failure, and then run the refused commands in order."
-                );
+            let deletions = dependents::premature_deletions(&script, &found).split_off(&next);
+            found.extend(
+                deletions
+                    .iter()
+                    .map(|(position, it)| (*position, refusal(it))),
+            );
+            for (position, text) in found {
                 self.withheld
                     .insert(position, not_run(text, mqrccf::COMMAND_FAILED));
             }
@@ -268,6 +332,29 @@ impl ScriptFailures {
         }
         found
     }
+}
+
+fn refusal(cause: &str) -> String {
+    format!(
+        "Not run, because a command that controls access has failed, and {cause}. Correct that failure, and then run the refused commands in order."
+    )
+}
+
+/// Whether a deleted queue's name is defined again, without one of its own records for reading.
+fn loses_reader(objects: &QueueManager, intended: &QueueManager, queue: &QueueName) -> bool {
+    let [now, last] = [objects, intended].map(|all| {
+        let stored = all.queues.get(queue)?.base().name.as_str();
+        let records = all
+            .authorities
+            .get(&AuthorityProfile::new(AuthorityObject::Queue, stored)?);
+        let readers = records
+            .into_iter()
+            .flatten()
+            .filter(|(_, it)| it.iter().copied().any(reads));
+        Some(BTreeSet::from_iter(readers.map(|(entity, _)| entity)))
+    });
+    now.zip(last)
+        .is_some_and(|(now, last)| !now.is_subset(&last))
 }
 
 /// Whether `action` changes or deletes a channel or a route. That can restrict access without a keyword for it.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use ferrymq_objects::OperatorMessage;
 use ferrymq_types::{QueueName, ReasonCode, mqrccf};
 
-use crate::{Answer, Statement, parse};
+use crate::{Answer, Remainder, Statement, parse};
 
 /// Whether a command failed for a cause that is not its own, and may have run.
 #[must_use]
@@ -32,15 +32,13 @@ impl ScriptGuard {
     pub fn note(&mut self, command: &str, reason: ReasonCode, lines: &[String]) {
         let has = |id| lines.iter().any(|line| line.starts_with(id));
         // A MOVE leaves locked messages, and those on the other members of a uniform cluster.
-        let is_complete = reason == ReasonCode::NONE && !has("FMQ8318W") && !has("FMQ9760W");
+        let is_complete =
+            reason == ReasonCode::NONE && Remainder::of_answer(lines) == Remainder::Nothing;
         if is_complete && self.unmoved.is_empty() {
             return;
         }
         let Ok(statement) = parse(command) else {
-            let verb = command.split_whitespace().next().unwrap_or_default();
-            if verb.eq_ignore_ascii_case("MOVE")
-                || command.to_ascii_uppercase().contains("TOQLOCAL")
-            {
+            if may_be_move(command) {
                 self.doubtful.insert(None);
             }
             return;
@@ -105,6 +103,13 @@ impl ScriptGuard {
         };
         Some(not_run(text, reason))
     }
+}
+
+/// Whether a command with a syntax error looks like a `MOVE`.
+#[must_use]
+pub fn may_be_move(command: &str) -> bool {
+    let verb = command.split_whitespace().next().unwrap_or_default();
+    verb.eq_ignore_ascii_case("MOVE") || command.to_ascii_uppercase().contains("TOQLOCAL")
 }
 
 pub(crate) fn not_run(text: String, reason: ReasonCode) -> Answer {

@@ -17,7 +17,8 @@ use std::time::Duration;
 
 use ferrymq_conversion::text_file::{self, Syntax};
 use ferrymq_mqsc::{
-    Restrictions, ScriptCommand, ScriptGuard, Statement, fill_inserts, parse, read_script_with,
+    Restrictions, ScriptCommand, Statement, fill_inserts, may_be_move, parse, queue_to_empty,
+    read_script_with,
 };
 use ferrymq_objects::{Command, KeptKind, ObjectKind};
 use ferrymq_types::{QueueManagerName, mqrccf};
@@ -176,12 +177,29 @@ async fn run_on(server: &Arc<CommandServer>, name: &QueueManagerName) -> Result<
         .try_for_each(check)?;
     Box::pin(first_start::run(server, name, is_new && is_single)).await?;
 
-    let commands = runnable(&scripts, name);
+    let given = Vec::from_iter(
+        scripts
+            .iter()
+            .flat_map(|(_, it)| it)
+            .flatten()
+            .filter(|it| is_for_runner(it)),
+    );
+    let commands = given
+        .iter()
+        .map(|it| it.runnable_text().unwrap_or_else(|| it.text.clone()))
+        .collect();
     let rules = Rules {
         is_strict: section.strict,
         ..Rules::default()
     };
-    let runner = Runner::new(server, name, Scripts::EachStart, commands, rules)?;
+    let mut runner = Runner::new(server, name, Scripts::EachStart, commands, rules)?;
+    for (position, _) in given
+        .iter()
+        .enumerate()
+        .filter(|(_, it)| it.statement.is_err())
+    {
+        runner.note_invalid(position);
+    }
     let refusals = Box::pin(runner.run(unread_restriction(server, name, &scripts))).await?;
     let reports = reports(&scripts, refusals);
     reports.iter().try_for_each(check)?;
@@ -306,23 +324,14 @@ fn unread_restriction(
     })
 }
 
-/// The commands without a syntax error.
-fn runnable(scripts: &[Script], name: &QueueManagerName) -> Vec<String> {
-    let (mut commands, mut guard) = (Vec::new(), ScriptGuard::default());
-    for command in scripts.iter().flat_map(|(_, it)| it).flatten() {
-        let Some(mut text) = command.runnable_text() else {
-            guard.note_skipped(&command.text);
-            continue;
-        };
-        if guard.refusal(&text).is_some() {
-            moves::keep_messages(name, &mut text, "an earlier MOVE has a syntax error");
-        }
-        commands.push(text);
-    }
-    commands
+/// Whether the runner gets a command. It needs an invalid one only if that leaves messages on a queue.
+fn is_for_runner(command: &ScriptCommand) -> bool {
+    command.statement.is_ok()
+        || may_be_move(&command.text)
+        || queue_to_empty(&command.text).is_some()
 }
 
-/// The positions of `refusals` count the commands without a syntax error, through all scripts.
+/// The positions of `refusals` count the runner's commands, through all scripts.
 fn reports(scripts: &[Script], mut refusals: BTreeMap<usize, Refusal>) -> Vec<ScriptReport> {
     let mut answers = (0..).map(|position| refusals.remove(&position));
     let report = |(path, script): &Script| {
@@ -332,8 +341,9 @@ fn reports(scripts: &[Script], mut refusals: BTreeMap<usize, Refusal>) -> Vec<Sc
             ..ScriptReport::default()
         };
         for command in script.iter().flatten() {
+            let refusal = is_for_runner(command).then(|| answers.next()?).flatten();
             let answer = match &command.statement {
-                Ok(_) => answers.next().flatten().map(|it| it.lines),
+                Ok(_) => refusal.map(|it| it.lines),
                 Err(wrong) => Some(vec![format!("line {}: {}", wrong.line, wrong.why)]),
             };
             report.commands = report.commands.saturating_add(1);

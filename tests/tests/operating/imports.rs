@@ -84,6 +84,34 @@ fn regression_an_import_follows_the_real_result_of_a_move() {
 }
 
 #[test]
+fn regression_no_kind_of_script_opens_a_queue_whose_purge_it_has_skipped() {
+    let script = r#"
+        sed -i 's/, strict = true//' node.toml
+        subscribe="DEFINE SUB(S) TOPICSTR('s') DEST(B)"
+        echo "ALTER QMGR AUTHREC(ENABLED); DEFINE QLOCAL('a-1'); DEFINE QLOCAL(B) MAXDEPTH(1); $subscribe" >start.mqsc; serve
+        seq 3 | ferrymq put a-1 --lines --persistent
+        grant="SET AUTHREC PROFILE('a-1') OBJTYPE(QUEUE) GROUP('newcomers') AUTHADD(GET)"
+        restart() { stop; serve; ferrymq config autoconfig; }
+        for move in 'MOVE QLOCAL(TYPO) TOQLOCAL(B)' "MOVE QLOCAL('a-1' TOQLOCAL(B)" "MOVE QLOCAL('a-1') TOQLOCAL(B) TYPE(ADD)"; do
+            printf '%s\n' 'DELETE SUB(S)' "$move" "CLEAR QLOCAL('a-1')" "$grant" "$subscribe" >start.mqsc
+            for run in 'ferrymq mqsc -f' 'ferrymq config import --from ibm' restart; do
+                $run start.mqsc >out || true
+                grep 'GROUP(newcomers) has GET on QUEUE(a-1)' out || { cat out >&2; exit 1; }
+                [ $(ferrymq config export | grep -c newcomers) = 0 ]
+                ferrymq mqsc -e 'DISPLAY SUB(S)'
+            done
+        done
+        ferrymq mqsc -e "DISPLAY QLOCAL('a-1') CURDEPTH; CLEAR QLOCAL('a-1')"
+        sed 's/TYPE(ADD)//' start.mqsc | ferrymq mqsc && exit 1
+        [ $(ferrymq config export | grep -c newcomers) = 1 ]
+    "#;
+    assert_has(
+        &shell::run(&Home::new(), &format!("{NODE}{script}")),
+        "CURDEPTH(2)",
+    );
+}
+
+#[test]
 fn an_import_warns_of_a_locked_message_that_its_move_leaves() {
     let script = r"
         echo 'DEFINE QLOCAL(A); DEFINE QLOCAL(B)' >start.mqsc; serve

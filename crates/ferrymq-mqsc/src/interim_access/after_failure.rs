@@ -3,10 +3,8 @@
 use ferrymq_objects::{Authority, AuthorityObject, QueueManager};
 use ferrymq_types::{ChannelName, QueueName};
 
-use super::readers::queue_name;
 use super::{InterimAccess, describe, describe_gain, reads};
 use crate::admission::{Admission, serves_applications};
-use crate::routes::Place;
 
 impl<'a> InterimAccess<'a> {
     /// For a script that has begun, where each refused command has a cost. An authority that is new and not intended is still unsafe.
@@ -43,21 +41,10 @@ impl<'a> InterimAccess<'a> {
 
     /// Describes somebody who gets messages on `queue`, by any name, that they could not read before.
     pub(crate) fn any_new_reader(&self, state: &QueueManager, queue: &QueueName) -> Option<String> {
-        let place = Some(Place::Queue(queue.clone()));
-        let names = self
-            .outlets
-            .of(queue)
-            .filter_map(queue_name)
-            .chain([queue.clone()]);
-        names
-            .filter(|it| Place::read_through(state, it) == place)
-            .find_map(|name| {
-                let stored = state.queues.get(&name).map_or(&name, |it| &it.base().name);
-                self.new_readers(stored)
-                    .into_iter()
-                    .next()
-                    .map(|(_, it)| it)
-            })
+        let mut gains = self
+            .names_for_reading(state, queue)
+            .flat_map(|it| self.new_readers(&it));
+        gains.next().map(|(_, it)| it)
     }
 
     /// Whether the partners of a channel get more access in the current `state` than in the last.

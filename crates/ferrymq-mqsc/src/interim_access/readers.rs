@@ -69,20 +69,33 @@ impl InterimAccess<'_> {
         let Place::Queue(queue) = place else {
             return false;
         };
-        let aliases = self.outlets.of(queue).filter_map(queue_name);
-        let names = std::iter::once(queue.clone()).chain(aliases);
+        self.names_for_reading(objects, queue).any(|name| {
+            let object = (AuthorityObject::Queue, name.to_string());
+            covers(
+                &allowed(&self.with_records_of(objects, &object), entity, &object),
+                right,
+            )
+        })
+    }
+
+    /// The names through which a get reaches `queue`, as they are stored.
+    pub(super) fn names_for_reading(
+        &self,
+        objects: &QueueManager,
+        queue: &QueueName,
+    ) -> impl Iterator<Item = QueueName> {
+        let names = self
+            .outlets
+            .of(queue)
+            .filter_map(queue_name)
+            .chain([queue.clone()]);
         names
-            .filter(|it| Place::read_through(objects, it).as_ref() == Some(place))
-            .any(|name| {
-                let stored = objects
+            .filter(|it| Place::read_through(objects, it) == Some(Place::Queue(queue.clone())))
+            .map(|name| {
+                objects
                     .queues
                     .get(&name)
-                    .map_or(&name, |it| &it.base().name);
-                let object = (AuthorityObject::Queue, stored.to_string());
-                covers(
-                    &allowed(&self.with_records_of(objects, &object), entity, &object),
-                    right,
-                )
+                    .map_or(name, |it| it.base().name.clone())
             })
     }
 

@@ -17,6 +17,7 @@ mod exporting;
 mod importing;
 mod interim_access;
 mod kept;
+mod leftovers;
 mod odd_forms;
 mod parsing;
 mod partial_plans;

@@ -41,11 +41,11 @@ X:CLEAR QL(X);ALTER CHANNEL(OUT) CHLTYPE(SDR) CONNAME('b')
 :DELETE QL(OWN) PURGE;DEFINE QL(OWN);SET AUTHREC PROFILE(OWN) # AUTHADD(GET)
 :MOVE QL(PAY.EU) TOQLOCAL(OPEN);DELETE QL(PAY.EU) PURGE;DEFINE CHANNEL(B) CHLTYPE(SVRCONN)";
 
-fn filled() -> BTreeSet<QueueName> {
+pub(super) fn filled() -> BTreeSet<QueueName> {
     ["PAY.EU", "OWN", "X"].map(|it| it.parse().unwrap()).into()
 }
 
-fn base() -> Rehearsal {
+pub(super) fn base() -> Rehearsal {
     let mut base = Rehearsal::new();
     run(&mut base, &format!("{BASE};{QUEUES}"));
     base

@@ -128,6 +128,29 @@ impl Moves {
         spared.map(|(position, _)| position).collect()
     }
 
+    /// Whether a purge between these commands may find the messages of a `MOVE`, other than one that continues after it.
+    pub(super) fn may_have_left(
+        &self,
+        queue: &QueueName,
+        (earlier, later): (&[String], &[String]),
+    ) -> bool {
+        let drains = |it: &String| matches!(parse(it), Ok(Statement::MoveQueue { from, .. }) if from == *queue);
+        let fills =
+            |it: &String| matches!(parse(it), Ok(Statement::MoveQueue { to, .. }) if to == *queue);
+        earlier.iter().any(drains)
+            || (self.remembered().contains(queue)
+                && !later.iter().any(|it| drains(it) || fills(it)))
+    }
+
+    fn remembered(&self) -> BTreeSet<QueueName> {
+        let names = self
+            .unfinished
+            .iter()
+            .flat_map(|(from, to)| [from, to])
+            .chain(&self.targets);
+        names.flat_map(|it| QueueName::new(it)).collect()
+    }
+
     /// From position `next` on, drops `CLEAR` and `PURGE` for the remembered queues, and for a source after its `MOVE`. That may still
     /// have messages that were refused, locked, late or on another member.
     pub(super) fn spare_queues(
@@ -137,12 +160,7 @@ impl Moves {
         commands: &mut [String],
         next: usize,
     ) {
-        let remembered = self
-            .unfinished
-            .iter()
-            .flat_map(|(from, to)| [from, to])
-            .chain(&self.targets);
-        let mut spared = BTreeSet::from_iter(remembered.flat_map(|it| QueueName::new(it)));
+        let mut spared = self.remembered();
         let mut spares_all = !self.indirect.is_empty();
         // Another node may have begun any of the moves.
         if host.is_replicated(name) {

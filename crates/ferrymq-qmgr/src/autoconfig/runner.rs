@@ -5,7 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_engine::Failure;
-use ferrymq_mqsc::{ScriptFailures, ScriptGuard, Statement, is_interruption, parse};
+use ferrymq_mqsc::{
+    ScriptFailures, ScriptGuard, Statement, emptied_queue, is_interruption, parse, queue_to_empty,
+    sets_partner,
+};
 use ferrymq_types::{QueueManagerName, ReasonCode, mqrccf};
 use serde::{Deserialize, Serialize};
 use tracing::{error, warn};
@@ -19,6 +22,7 @@ use super::skipped_purges::exposure;
 use super::unfinished::Unfinished;
 use crate::commands::CommandServer;
 use crate::commands::stages::{History, Refusal, Rules, RunStage, StageResult, run_stage};
+use crate::engine_thread::handle::unexpected;
 use crate::error::RunError;
 use crate::host::Host;
 
@@ -139,6 +143,8 @@ pub(crate) struct Runner<'a> {
     is_resumed: bool,
     /// For [`History::earlier`].
     earlier: Vec<String>,
+    /// For [`History::skipped`].
+    skipped: BTreeMap<u32, String>,
     failures: Option<Box<ScriptFailures>>,
 }
 
@@ -173,8 +179,17 @@ impl<'a> Runner<'a> {
             unfinished: Unfinished::load(host, scripts, name)?,
             is_resumed,
             earlier: Vec::new(),
+            skipped: BTreeMap::new(),
             failures: None,
         })
+    }
+
+    /// Takes a command with a syntax error. It does not run, and later ones treat it as failed.
+    pub(super) fn note_invalid(&mut self, position: usize) {
+        self.progress
+            .refusals
+            .insert(position, Refusal::new(mqrccf::COMMAND_FAILED, Vec::new()));
+        self.commands.get_mut(position).into_iter().for_each(omit);
     }
 
     /// Returns the refused commands by position. After one that the rules make fatal, no later stage has run.
@@ -332,9 +347,12 @@ impl<'a> Runner<'a> {
         while let Some(first) = self.commands.get_mut(self.progress.next) {
             let start = self.progress.next;
             for (position, command) in self.written.iter().enumerate().take(start).skip(noted) {
-                if let Ok(Statement::MoveQueue { .. } | Statement::ChangeAuthorities { .. }) =
-                    parse(command)
-                {
+                if parse(command).is_ok_and(|it| {
+                    matches!(
+                        it,
+                        Statement::MoveQueue { .. } | Statement::ChangeAuthorities { .. }
+                    ) || sets_partner(&it)
+                }) {
                     self.earlier.push(command.clone());
                 }
                 match self.progress.refusals.get(&position) {
@@ -346,6 +364,7 @@ impl<'a> Runner<'a> {
             if !guard.is_interrupted() && guard.refusal(first).is_some() {
                 keep_messages(self.name, first, "an earlier MOVE was refused");
             }
+            self.skipped = self.skipped_commands(&guard);
             let stage = match self.run_next_stage().await? {
                 Ok(stage) => stage,
                 Err(cause) => return Ok(Some(Ending::Interrupted(cause.reason))),
@@ -367,6 +386,33 @@ impl<'a> Runner<'a> {
             self.progress.next = start.saturating_add(stage.length as usize);
         }
         Ok(None)
+    }
+
+    /// Leaves out the purges that are skipped only as a precaution, because [`exposure`] has accepted those.
+    fn skipped_commands(&self, guard: &ScriptGuard) -> BTreeMap<u32, String> {
+        let rest = self
+            .written
+            .iter()
+            .zip(&self.commands)
+            .enumerate()
+            .skip(self.progress.next);
+        let skipped = (0..)
+            .zip(rest)
+            .filter(|(_, (position, (written, command)))| {
+                written != command
+                    && parse(command).is_ok_and(|it| emptied_queue(&it).is_none())
+                    && queue_to_empty(written).is_some_and(|queue| {
+                        self.progress.refusals.contains_key(position)
+                            || guard.refusal(written).is_some()
+                            || self
+                                .progress
+                                .moves
+                                .may_have_left(&queue, self.written.split_at(*position))
+                    })
+            });
+        skipped
+            .map(|(offset, (_, (written, _)))| (offset, written.clone()))
+            .collect()
     }
 
     fn omit_refused(&mut self) {
@@ -425,6 +471,7 @@ impl<'a> Runner<'a> {
         let history = History {
             replaced: replaced.to_vec(),
             earlier: self.earlier.clone(),
+            skipped: self.skipped.clone(),
             stopped: Vec::from_iter(self.progress.stopped.clone()),
         };
         loop {
@@ -564,7 +611,12 @@ async fn run_where_active(
             }
             return Ok(cancelled);
         }
-        spare_all_queues(objects, commands);
+        let (objects, mut spared) = (objects.clone(), commands.to_vec());
+        let spared = tokio::task::spawn_blocking(move || {
+            spare_all_queues(&objects, &mut spared);
+            spared
+        });
+        commands.swap_with_slice(&mut spared.await.map_err(|_| unexpected())?);
     }
     if let Some(local) = local {
         return Box::pin(run_stage(

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ferrymq_engine::{DeadLetterReply, DeadLetterRequest};
-use ferrymq_mqsc::Statement;
+use ferrymq_mqsc::{Remainder, Statement, queue_to_empty};
 use ferrymq_objects::{Action, OperatorMessage, QueueManager};
 use ferrymq_proto::admin_v1::CountMessagesRequest;
 use ferrymq_proto::admin_v1::dlq_client::DlqClient;
@@ -11,7 +11,7 @@ use ferrymq_proto::status::CallError;
 use ferrymq_types::{QueueName, ReasonCode};
 use futures::future::join_all;
 
-use super::Executor;
+use super::{Executor, depth};
 use crate::engine_thread::dead_letters::ask;
 
 /// The command is done by then, so it does not wait long for a member's depth.
@@ -71,6 +71,25 @@ impl Executor<'_> {
                 remaining.join(", ")
             ),
         })
+    }
+
+    /// What a command that has failed or is skipped leaves on the queue that it was to empty. An unknown depth counts as messages.
+    pub(super) async fn left_by(&self, command: &str) -> Remainder {
+        let Some(name) = queue_to_empty(command) else {
+            return Remainder::Nothing;
+        };
+        if !matches!(
+            depth(self.local, &name).await.map_err(|it| it.reason),
+            Ok(0) | Err(ReasonCode::UNKNOWN_OBJECT_NAME)
+        ) {
+            return Remainder::Here;
+        }
+        match Reach::of(&Statement::ClearQueue { name }, &self.objects()) {
+            Some(reach) => Box::pin(self.describe_reach(reach))
+                .await
+                .map_or(Remainder::Nothing, |_| Remainder::Elsewhere),
+            None => Remainder::Nothing,
+        }
     }
 
     /// Such as `5 on QM2`.

@@ -11,7 +11,8 @@ use std::time::Duration;
 
 use ferrymq_engine::Failure;
 use ferrymq_mqsc::{
-    Answer, ScriptFailures, Statement, is_interruption, parse, runs_alone, without_secrets,
+    Answer, Remainder, ScriptFailures, Statement, is_interruption, parse, runs_alone,
+    without_secrets,
 };
 use ferrymq_objects::{DeleteKind, KeptKind, KeptName, ObjectClass, ObjectKind, RETAINED_QUEUE};
 use ferrymq_types::{QueueName, ReasonCode, mqrccf};
@@ -71,12 +72,15 @@ pub(crate) struct History {
     /// For a rehearsal, the definitions of an unfinished run of other scripts.
     #[prost(string, repeated, tag = "1")]
     pub(crate) replaced: Vec<String>,
-    /// The moves and changes of authority records in earlier stages.
+    /// The moves, and changes of authority records and partners, in earlier stages.
     #[prost(string, repeated, tag = "2")]
     pub(crate) earlier: Vec<String>,
     /// The channels that earlier stages have stopped.
     #[prost(string, repeated, tag = "3")]
     pub(crate) stopped: Vec<String>,
+    /// The remaining commands that were written to empty a queue and will not, as written, by position.
+    #[prost(btree_map = "uint32, string", tag = "4")]
+    pub(crate) skipped: BTreeMap<u32, String>,
 }
 
 impl Rules {
@@ -197,7 +201,10 @@ pub(crate) async fn run_stage(
             .await;
     }
     let mut failures = StageFailures::new(local, commands, rules, history, carried.take());
-    let (length, mut refusals) = executor.run_stage(commands, &mut failures).boxed().await?;
+    let (length, mut refusals) = executor
+        .run_stage(commands, &history.skipped, &mut failures)
+        .boxed()
+        .await?;
     if let Some((_, it)) = refusals.iter().find(|(_, it)| is_interruption(it.reason)) {
         return Err(it.reason.into());
     }
@@ -261,16 +268,21 @@ impl Executor<'_> {
     async fn run_stage(
         &self,
         commands: &[String],
+        skipped: &BTreeMap<u32, String>,
         failures: &mut StageFailures<'_>,
     ) -> Result<(usize, Refusals), Failure> {
-        if let Some(Ok(Statement::MoveQueue {
-            from,
-            to,
-            add: false,
-        })) = commands.first().map(|it| parse(it))
+        if let Some(command) = commands.first()
+            && let Ok(Statement::MoveQueue {
+                from,
+                to,
+                add: false,
+            }) = parse(command)
         {
-            let refusal = self.refusal_unless_empty(&from, &to).await;
-            return Ok(refusal.map_or((0, Vec::new()), |it| (1, vec![(0, it)])));
+            let Some(refusal) = self.refusal_unless_empty(&from, &to).await else {
+                return Ok((0, Vec::new()));
+            };
+            failures.note_remainder(0, command, Box::pin(self.left_by(command)).await);
+            return Ok((1, vec![(0, refusal)]));
         }
         let (mut planned, mut others) = (Subset::default(), Vec::new());
         let mut length = 0;
@@ -286,9 +298,17 @@ impl Executor<'_> {
                 break;
             }
         }
+        for (position, written) in skipped.range(..number(length)) {
+            failures.note_remainder(
+                *position as usize,
+                written,
+                Box::pin(self.left_by(written)).await,
+            );
+        }
         let applied = Box::pin(self.apply_accepted(&planned, failures)).await;
         let mut refusals = applied.map_err(|error| error.reason)?;
-        let mut withheld = failures.withheld(length).await;
+        let next = if planned.is_empty() { 0 } else { length };
+        let mut withheld = failures.withheld(next).await;
         for (position, command) in others {
             if failures.has_ended() {
                 break;
@@ -302,8 +322,11 @@ impl Executor<'_> {
             let later = commands
                 .get(position.saturating_add(1)..length)
                 .unwrap_or_default();
-            if !(answer.is_done() || is_deleted_by(command, answer.reason, later)) {
+            if answer.is_done() {
+                failures.note_remainder(position, command, Remainder::of_answer(&answer.lines));
+            } else if !is_deleted_by(command, answer.reason, later) {
                 failures.note(position, &answer);
+                failures.note_remainder(position, command, Box::pin(self.left_by(command)).await);
                 refusals.push((position, answer));
             }
         }

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ferrymq_mqsc::{Answer, ScriptGuard, Statement, without_secrets};
+use ferrymq_mqsc::{AfterRefusedPurge, Answer, Remainder, ScriptGuard, Statement, without_secrets};
 use ferrymq_objects::{Action, KeptKind, ObjectKind, OperatorMessage};
-use ferrymq_types::QueueName;
+use ferrymq_types::{QueueName, ReasonCode};
 
 use super::{
     Executor, changed_object, forgotten, in_use, made, managed_queues, not_proposed, note, rights,
@@ -60,10 +60,60 @@ pub(crate) async fn run_all(
                 definitions.push(definition);
                 changed.extend(key);
             }
-            None => answers.push(executor().run_guarded(command, &mut guard).await),
+            None => {
+                let is_refused_purge = !guard.is_interrupted() && guard.refusal(command).is_some();
+                answers.push(executor().run_guarded(command, &mut guard).await);
+                if is_refused_purge
+                    && let remainder = Box::pin(executor().left_by(command)).await
+                    && remainder != Remainder::Nothing
+                {
+                    let (earlier, rest) = commands.split_at(answers.len());
+                    let script = Box::new(AfterRefusedPurge::new(
+                        &local.handle.objects(),
+                        earlier,
+                        command,
+                        remainder,
+                    ));
+                    answers.extend(Box::pin(run_rest(executor, rest, script, guard)).await);
+                    return answers;
+                }
+            }
         }
     }
     answers.extend(executor().define_all(definitions, &mut guard).await);
+    answers
+}
+
+/// Runs the commands after a refused purge, without those that would expose its messages.
+async fn run_rest<'a>(
+    executor: impl Fn() -> Executor<'a>,
+    commands: &[String],
+    mut script: Box<AfterRefusedPurge>,
+    mut guard: ScriptGuard,
+) -> Vec<Answer> {
+    let (mut answers, mut unseen) = (Vec::new(), commands.to_vec());
+    for command in commands {
+        let rest = core::mem::take(&mut unseen);
+        let Ok((refusal, checked)) =
+            tokio::task::spawn_blocking(move || (script.refusal(&rest), script)).await
+        else {
+            break;
+        };
+        script = checked;
+        let answer = match refusal {
+            Some(refusal) => {
+                guard.note_skipped(command);
+                refusal
+            }
+            None => executor().run_guarded(command, &mut guard).await,
+        };
+        script.note(command, answer.reason, &answer.lines);
+        answers.push(answer);
+    }
+    answers.resize(
+        commands.len(),
+        Answer::failed(ReasonCode::UNEXPECTED_ERROR, executor().name().as_str()),
+    );
     answers
 }
 

@@ -651,6 +651,20 @@ async fn compare_with_single_commands(rigs: [Rig; 2], expected: &[(u32, &str)]) 
             let end = cancelled.map_or(script.len(), |(position, _)| *position);
             cancellations.extend(cancelled.map(|(_, it)| (round, it.lines[0].clone())));
             for (position, command) in script[..end].iter().enumerate() {
+                // Single commands would give the messages of a queue that could not be deleted to a new reader.
+                if found
+                    .get(&position)
+                    .is_some_and(|it| it.lines[0].contains(&format!("left messages on {queue}")))
+                {
+                    assert!(command.contains("AUTHADD(GET)") || command.contains("XMITQ(A"));
+                    assert!(
+                        refused
+                            .iter()
+                            .any(|it: &usize| script[*it].starts_with("DELETE QLOCAL(A"))
+                    );
+                    refused.push(position);
+                    continue;
+                }
                 let answer =
                     commands::run(single.server(), &local, command, "rig", None, EVERYTHING);
                 if !Box::pin(answer).await.is_done() {

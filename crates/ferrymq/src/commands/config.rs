@@ -52,7 +52,7 @@ async fn exported(connected: &Connected) -> Result<(Vec<String>, u64), Failure> 
 }
 
 /// The definitions of the queue manager, to be changed here alone, and their version.
-async fn rehearsal(connected: &Connected) -> Result<(Rehearsal, u64), Failure> {
+pub(super) async fn rehearsal(connected: &Connected) -> Result<(Rehearsal, u64), Failure> {
     let (lines, version) = exported(connected).await?;
     let rehearsal = Rehearsal::of_export(&lines).map_err(|why| {
         Failure::System(format!(

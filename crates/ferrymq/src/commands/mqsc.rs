@@ -9,13 +9,15 @@ use ferrymq_client::admin_wire::{DisplayedObject, RunMqscResponse};
 use ferrymq_client::{COMMANDS_TOGETHER_MAX, ClientError};
 use ferrymq_conversion::text_file::Syntax;
 use ferrymq_mqsc::{
-    Answer, Place, Report, ScriptError, ScriptGuard, ScriptReader, Statement, parse,
+    AfterRefusedPurge, Answer, Place, Report, ScriptError, ScriptGuard, ScriptReader, Statement,
+    parse,
 };
 use serde::Serialize;
 use serde_json::{Map, Value};
 use tokio::sync::mpsc;
 
 use crate::cli::MqscArgs;
+use crate::commands::leftovers::after_refused_purge;
 use crate::commands::seen::Seen;
 use crate::commands::sugar::succeeded;
 use crate::failure::Failure;
@@ -129,6 +131,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: MqscArgs) -> Result<(
         upcoming: VecDeque::new(),
         ahead: VecDeque::new(),
         guard: ScriptGuard::default(),
+        after_purge: None,
         ended: false,
         is_shell,
         seen: Seen::default(),
@@ -165,6 +168,7 @@ struct Script {
     /// Answers to the first of them.
     ahead: VecDeque<RunMqscResponse>,
     guard: ScriptGuard,
+    after_purge: Option<Box<AfterRefusedPurge>>,
     /// `END` was read.
     ended: bool,
     /// Whether a person types: nothing is gathered for a report then.
@@ -305,8 +309,18 @@ impl Script {
             return Ok(self.keep(command, &response));
         }
         let is_guarded = self.connected.is_some() && !self.is_shell;
-        if let Some(refusal) = self.guard.refusal(&command).filter(|_| is_guarded) {
-            self.answer(command, &refusal);
+        let withheld = self
+            .after_purge
+            .as_mut()
+            .and_then(|it| it.refusal(core::iter::once(&command).chain(&self.upcoming)));
+        if let Some(refusal) = self
+            .guard
+            .refusal(&command)
+            .filter(|_| is_guarded)
+            .or(withheld)
+        {
+            self.answer(command.clone(), &refusal);
+            Box::pin(self.protect_leftovers(invocation, &command)).await?;
             return Ok(false);
         }
         let parsed = parse(&command);
@@ -315,7 +329,7 @@ impl Script {
                 self.ended = true;
                 return Ok(true);
             }
-            Ok(statement) if defines(statement) && self.connected.is_some() && !self.is_shell => {
+            Ok(statement) if defines(statement) && is_guarded && self.after_purge.is_none() => {
                 let response = self.define(invocation, &command).await?;
                 return Ok(self.keep(command, &response));
             }
@@ -349,6 +363,26 @@ impl Script {
         }
         name_line(&mut response.lines, wrong_line);
         Ok(self.keep(command, &response))
+    }
+
+    /// Takes a command that was not sent. The first such command is a purge, unless the script was interrupted.
+    async fn protect_leftovers(
+        &mut self,
+        invocation: &Invocation,
+        command: &str,
+    ) -> Result<(), Failure> {
+        if let (Some(connected), None, false) = (
+            &self.connected,
+            &self.after_purge,
+            self.guard.is_interrupted(),
+        ) {
+            let earlier = Vec::from_iter(self.commands.iter().map(|it| it.command.clone()));
+            let found = after_refused_purge(invocation, connected, &earlier, command).await;
+            self.after_purge = found.map_err(|it| {
+                it.after(format!("the script ended at command {}, a purge after a failed MOVE, because the rest could not be checked", earlier.len()))
+            })?;
+        }
+        Ok(())
     }
 
     /// Makes a definition, and with it those that follow it, whose answers are kept for their turn.
@@ -392,6 +426,10 @@ impl Script {
     fn keep(&mut self, command: String, response: &RunMqscResponse) -> bool {
         let reason = ferrymq_types::ReasonCode::new(response.reason);
         self.guard.note(&command, reason, &response.lines);
+        // Lines that could not be joined are no command.
+        if let Some(rest) = self.after_purge.as_mut().filter(|_| !command.is_empty()) {
+            rest.note(&command, reason, &response.lines);
+        }
         let failed = response.reason != 0 || response.completion_code == 2;
         self.report
             .lines(&response.lines, response.syntax_error, failed);

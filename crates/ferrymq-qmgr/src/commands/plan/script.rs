@@ -25,7 +25,7 @@ impl Executor<'_> {
         commands: &Subset,
         failures: &mut StageFailures<'_>,
     ) -> Result<Refusals, CallError> {
-        if commands.positions.is_empty() {
+        if commands.is_empty() {
             return Ok(Vec::new());
         }
         let (mut excluded, mut conflicts) = (BTreeMap::new(), 0..CONFLICTS_MAX);
@@ -234,6 +234,10 @@ impl Subset {
     pub(in crate::commands) fn push(&mut self, position: usize, command: &str) {
         self.positions.push(position);
         self.commands.push(command.to_owned());
+    }
+
+    pub(in crate::commands) const fn is_empty(&self) -> bool {
+        self.positions.is_empty()
     }
 
     fn numbered(&self) -> impl Iterator<Item = (usize, &String)> {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ferrymq_mqsc::{Answer, Restrictions, ScriptFailures, is_interruption};
+use ferrymq_mqsc::{Answer, Remainder, Restrictions, ScriptFailures, is_interruption};
 use ferrymq_objects::QueueManager;
 
 use super::{History, Rules, describe_missed};
@@ -65,6 +65,12 @@ impl<'a> StageFailures<'a> {
         }
     }
 
+    pub(super) fn note_remainder(&mut self, position: usize, written: &str, remainder: Remainder) {
+        if let Some(script) = &mut self.script {
+            script.note_remainder(self.start.saturating_add(position), written, remainder);
+        }
+    }
+
     pub(in crate::commands) const fn has_ended(&self) -> bool {
         self.script.is_none()
     }
@@ -83,7 +89,19 @@ impl<'a> StageFailures<'a> {
                 script
             });
             match update.await {
-                Ok(script) => self.script = Some(script),
+                // The withheld commands may include the restriction that has to apply.
+                Ok(script) => match script
+                    .refusal_for_leftovers()
+                    .filter(|_| self.rules.must_finish && !self.rules.is_strict)
+                {
+                    Some(it) => {
+                        self.missed = Some(format!(
+                            "a command is refused: {} Correct the command that was to empty it",
+                            it.lines.join(" ")
+                        ))
+                    }
+                    None => self.script = Some(script),
+                },
                 Err(error) => {
                     self.missed = Some(format!(
                         "their commands could not be checked ({error}). Report this"

@@ -1,6 +1,7 @@
 //! A `MOVE` in a startup script, and the purges around it.
 
-use super::{Rig, depth, fill, refusals, run};
+use super::{Rig, depth, exported, fill, member, refusals, run};
+use crate::commands::run_all;
 
 #[tokio::test]
 async fn regression_what_a_move_leaves_behind_is_not_purged() {
@@ -95,7 +96,10 @@ async fn regression_the_queue_behind_the_alias_of_an_unfinished_move_keeps_its_m
         false,
     )
     .await;
-    assert!(opening[&1].lines[0].contains("cannot purge Q, and messages could"));
+    assert!(
+        opening[&1].lines[0]
+            .contains("cannot purge Q, and messages could then reach unintended readers")
+    );
     script[0] = "ALTER QLOCAL(Q) MAXDEPTH(2)";
     for expected in [2, 0] {
         assert_eq!(run(&rig, &script).await, [0; 0]);
@@ -164,5 +168,108 @@ async fn an_unfinished_move_is_expected_to_empty_its_source() {
     );
     assert_eq!(run(&rig, &script).await, [0; 0]);
     assert_eq!(depth(&rig, 0, "PRIVATE").await, Some(1));
+    rig.stop().await;
+}
+
+const GRANT: &str = "SET AUTHREC OBJTYPE(QUEUE) PROFILE(A) PRINCIPAL('eve') AUTHADD(GET)";
+
+/// A uniform cluster, with a message on `A` for each of the `holders`. `B` has room for one.
+async fn with_messages(holders: &[usize]) -> Rig {
+    let rig = Rig::uniform("DEFINE QLOCAL(A)\nDEFINE QLOCAL(B) MAXDEPTH(1)").await;
+    for index in holders {
+        assert_eq!(fill(&rig, *index, "A").await, 0);
+    }
+    rig
+}
+
+fn is_granted(rig: &Rig) -> bool {
+    exported(rig)
+        .iter()
+        .any(|it| it.contains("PRINCIPAL('eve')"))
+}
+
+#[tokio::test]
+async fn regression_what_a_move_leaves_behind_gets_no_new_reader() {
+    for (holders, source, grants) in [
+        (vec![0], "A", true),
+        (vec![], "TYPO", true),
+        (vec![0, 0], "A", false),
+        (vec![1], "A", false),
+        (vec![0], "TYPO", false),
+    ] {
+        let first = format!("MOVE QLOCAL({source}) TOQLOCAL(B)");
+        let script = [
+            first.as_str(),
+            "CLEAR QLOCAL(A)",
+            GRANT,
+            "DEFINE QLOCAL(LAST)",
+        ];
+        for is_request in [false, true] {
+            let rig = with_messages(&holders).await;
+            if is_request {
+                let script = script.map(str::to_owned);
+                let answers = Box::pin(run_all(
+                    rig.server(),
+                    &member(&rig, 0),
+                    &script,
+                    "test",
+                    None,
+                    None,
+                ))
+                .await;
+                assert_eq!(answers[2].is_done(), grants);
+            } else {
+                // The second start continues the MOVE.
+                for _ in 0..2 {
+                    assert_eq!(run(&rig, &script).await.contains(&2), !grants);
+                }
+            }
+            assert_eq!(
+                (is_granted(&rig), depth(&rig, 0, "LAST").await),
+                (grants, Some(0)),
+                "{holders:?} {source} {is_request}"
+            );
+            rig.stop().await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn regression_neither_queue_of_an_unfinished_move_is_opened_without_its_purge() {
+    let (rig, drain, clear) = (
+        with_messages(&[0, 0]).await,
+        "MOVE QLOCAL(A) TOQLOCAL(B)",
+        "CLEAR QLOCAL(A)",
+    );
+    assert_eq!(run(&rig, &[drain, GRANT]).await, [0, 1]);
+    for is_strict in [false, true] {
+        let refused = refusals(
+            &rig,
+            0,
+            &["CLEAR QLOCAL(B)", &GRANT.replace("(A)", "(B)")],
+            is_strict,
+        )
+        .await;
+        assert!(refused[&1].lines[0].contains("left messages on B, and this one would lead to an unsafe state: PRINCIPAL(eve) has GET on QUEUE(B)"));
+        assert!(!is_granted(&rig));
+    }
+    assert_eq!(
+        run(
+            &rig,
+            &[
+                "ALTER QLOCAL(B) MAXDEPTH(2)",
+                "CLEAR QLOCAL(B)",
+                drain,
+                clear,
+                GRANT
+            ]
+        )
+        .await,
+        [0; 0]
+    );
+    assert_eq!(
+        (is_granted(&rig), depth(&rig, 0, "B").await),
+        (true, Some(2))
+    );
     rig.stop().await;
 }

@@ -129,6 +129,13 @@ pub(super) async fn run(
             }
         }
     }
+    for (position, (line, statement)) in lines.iter().zip(&statements).enumerate() {
+        if let (Some(execution), None) = (&mut execution, statement) {
+            execution
+                .check_remainder(invocation, position, &line.command)
+                .await?;
+        }
+    }
     // For Ctrl-C and a timeout.
     invocation.done = execution.as_ref().map(|_| UNFINISHED.to_owned());
     let mut printed = Ok(());

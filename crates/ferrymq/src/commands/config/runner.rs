@@ -78,13 +78,29 @@ impl Runner {
         &mut self,
         invocation: &Invocation,
     ) -> Result<Option<(ReasonCode, String)>, Failure> {
+        Ok(self.next_result(invocation).await?.err())
+    }
+
+    /// As [`Self::next_refusal`], with the lines of a successful answer.
+    pub(super) async fn next_result(
+        &mut self,
+        invocation: &Invocation,
+    ) -> Result<Result<Vec<String>, (ReasonCode, String)>, Failure> {
         let next = self.pending.front().filter(|_| self.answers.is_empty());
         if let Some(refusal) = next.and_then(|it| self.guard.refusal(&it.to_string())) {
             self.pending.pop_front();
-            return Ok(Some((refusal.reason, refusal.lines.join(" "))));
+            return Ok(Err((refusal.reason, refusal.lines.join(" "))));
         }
         let answer = self.next_answer(invocation).await?;
-        Ok((!succeeded(&answer)).then(|| refusal(&answer)))
+        Ok(if succeeded(&answer) {
+            Ok(answer.lines)
+        } else {
+            Err(refusal(&answer))
+        })
+    }
+
+    pub(super) const fn connected(&self) -> &Connected {
+        &self.connected
     }
 
     /// Applies all of `statements`, which are not among the pending ones, or returns the refusals by index. `None` if the cluster takes no plans.

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use ferrymq_mqsc::{Rehearsal, Restrictions, ScriptFailures, Statement};
+use ferrymq_mqsc::{Rehearsal, Remainder, Restrictions, ScriptFailures, Statement};
 use ferrymq_types::ReasonCode;
 
 use super::stages::{NO_PLANS, Stage};
 use crate::commands::config::Runner;
+use crate::commands::leftovers::remainder;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation};
 
@@ -91,13 +92,18 @@ impl<'a> Execution<'a> {
             Box::pin(self.run_stage(invocation, position, stage)).await?;
         }
         let refusal = if self.singles.remove(&position).is_some() {
-            let (reason, why) = Box::pin(self.runner.next_refusal(invocation))
-                .await?
-                .unzip();
-            if let Some(reason) = reason {
-                self.note_refusal(position, reason);
+            let text = &statement.to_string();
+            match Box::pin(self.runner.next_result(invocation)).await? {
+                Ok(lines) => {
+                    self.note_remainder(position, text, Remainder::of_answer(&lines));
+                    None
+                }
+                Err((reason, why)) => {
+                    self.note_refusal(position, reason);
+                    self.check_remainder(invocation, position, text).await?;
+                    Some(why)
+                }
             }
-            why
         } else {
             self.results
                 .remove(&position)
@@ -108,6 +114,31 @@ impl<'a> Execution<'a> {
             drop(self.reached.apply(action));
         }
         Ok(refusal)
+    }
+
+    /// Takes a command that has failed, or is invalid. Invalid ones must come before the run, because a request can span them.
+    pub(super) async fn check_remainder(
+        &mut self,
+        invocation: &Invocation,
+        position: usize,
+        text: &str,
+    ) -> Result<(), Failure> {
+        if !self.runner.is_interrupted() {
+            let found = Box::pin(remainder(
+                invocation,
+                self.runner.connected(),
+                self.reached.queue_manager(),
+                text,
+            ))
+            .await?;
+            self.note_remainder(position, text, found);
+        }
+        Ok(())
+    }
+
+    fn note_remainder(&mut self, position: usize, text: &str, remainder: Remainder) {
+        self.failures.note_remainder(position, text, remainder);
+        self.has_new_failure |= remainder != Remainder::Nothing;
     }
 
     /// Takes back the commands from `next` on that depend on the failures so far.

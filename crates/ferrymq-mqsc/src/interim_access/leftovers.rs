@@ -1,0 +1,130 @@
+//! Finds the access that one command gives to the messages which a script has failed to take off a queue.
+//!
+//! The `states` are those before and after that command. Whoever finally reads one of the `targets` was meant to get the messages.
+
+use std::collections::BTreeSet;
+
+use ferrymq_authority::{EVERYBODY, REST_PROFILE};
+use ferrymq_objects::{
+    Authority, AuthorityObject, DefinitionKey, Entity, ObjectClass, QueueManager,
+};
+use ferrymq_types::{ChannelName, QueueName};
+
+use super::{InterimAccess, describe, describe_gain};
+use crate::admission::{Admission, serves_applications};
+use crate::routes::{Place, sent_queue};
+
+impl InterimAccess<'_> {
+    /// A dynamic queue is in no state, so [`Self::follow`] does not compare its authorities.
+    pub(crate) fn watch_queue(&mut self, step: usize, state: &QueueManager, queue: &QueueName) {
+        if !state.queues.contains_key(queue) {
+            self.compare_rights(step, state, &(AuthorityObject::Queue, queue.to_string()));
+        }
+    }
+
+    /// Describes a new reader or partner of `queue`. If `browsers_may_get`, `GET` for an earlier reader does not count.
+    pub(crate) fn new_reader_of_leftovers(
+        &mut self,
+        step: usize,
+        [previous, state]: [&QueueManager; 2],
+        queue: &QueueName,
+        targets: &BTreeSet<Place>,
+        browsers_may_get: bool,
+    ) -> Option<String> {
+        self.watch_queue(step, state, queue);
+        let place = Place::Queue(queue.clone());
+        for name in self.names_for_reading(state, queue) {
+            let subject = describe(&(AuthorityObject::Queue, name.to_string()));
+            for gain in self
+                .objects
+                .than_before
+                .0
+                .get(&subject)
+                .into_iter()
+                .flat_map(|it| it.keys())
+            {
+                if let Some((entity, right)) = gain
+                    && let earlier = if browsers_may_get {
+                        Authority::Browse
+                    } else {
+                        *right
+                    }
+                    && !self.can_read(previous, entity, earlier, &place)
+                    && !self.reads_any(entity, *right, targets)
+                {
+                    return Some(format!(
+                        "this one would lead to an unsafe state: {}",
+                        describe_gain(&subject, gain)
+                    ));
+                }
+            }
+        }
+        self.outlets.of(queue).find_map(|key| {
+            let DefinitionKey::Object(ObjectClass::Channel, name) = key else {
+                return None;
+            };
+            let channel = ChannelName::new(name)
+                .ok()
+                .filter(|it| sent_queue(state, it).as_ref() == Some(queue))?;
+            let meant = targets
+                .iter()
+                .filter_map(Place::queue)
+                .map(|it| (self.after, it));
+            let mut known = meant.chain([(self.before, queue), (previous, queue)]);
+            (!known.any(|(other, queue)| self.has_partner(other, queue, state, &channel)))
+                .then(|| format!("channel {channel} could send them to another partner"))
+        })
+    }
+
+    /// Describes a new way to connect, if `queue` has a reader who was not meant to get its messages.
+    pub(crate) fn new_caller_for_leftovers(
+        &self,
+        step: usize,
+        [previous, state]: [&QueueManager; 2],
+        queue: &QueueName,
+        targets: &BTreeSet<Place>,
+    ) -> Option<String> {
+        let rest = ChannelName::new(REST_PROFILE).ok();
+        let is_opened = |name: &ChannelName| {
+            self.channels
+                .than_before
+                .0
+                .contains_key(&format!("channel {name}"))
+                && serves_applications(state, name)
+                && Admission::of(state, name).is_some_and(|now| {
+                    !Admission::of(previous, name).is_some_and(|it| now.is_within(&it))
+                })
+        };
+        let mut gains = self.objects.than_before.since(step);
+        if !(state.channels.keys().chain(&rest).any(is_opened)
+            || gains.any(|(_, it, _)| matches!(it, Some((_, Authority::Connect)))))
+        {
+            return None;
+        }
+        let (place, everybody) = (
+            Place::Queue(queue.clone()),
+            Entity::Group(EVERYBODY.to_owned()),
+        );
+        // A later command may restore an earlier authority.
+        let has_other_reader = [self.before, state].into_iter().any(|objects| {
+            let entities = BTreeSet::from_iter(
+                objects
+                    .authorities
+                    .values()
+                    .flat_map(|it| it.keys())
+                    .chain([&everybody]),
+            );
+            entities.into_iter().any(|it| {
+                self.can_read(objects, it, Authority::Browse, &place)
+                    && !self.reads_any(it, Authority::Browse, targets)
+            })
+        });
+        has_other_reader.then(|| "more applications could connect and read them".to_owned())
+    }
+
+    fn reads_any(&self, entity: &Entity, right: Authority, targets: &BTreeSet<Place>) -> bool {
+        targets
+            .iter()
+            .any(|it| self.can_read(self.after, entity, right, it))
+    }
+}

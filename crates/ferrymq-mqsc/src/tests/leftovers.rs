@@ -1,0 +1,220 @@
+//! Scripts that fail to empty a queue.
+
+use std::collections::BTreeSet;
+
+use ferrymq_types::{QueueName, ReasonCode};
+use proptest::prelude::Rng as _;
+use proptest::test_runner::{RngAlgorithm, TestRng};
+
+use super::interim_access::reachable;
+use super::unpurged::{base, filled};
+use crate::{
+    Rehearsal, Remainder, Restrictions, ScriptFailures, Statement, parse, purged_queue,
+    queue_to_empty,
+};
+
+/// `!` fails, `~` moves only some messages, and `-` is withheld. `+Q` lets Eve get from `Q`.
+const CASES: &str = "\
+~MOVE QL(PAY.EU) TOQLOCAL(EMPTY);!CLEAR QL(PAY.EU);-+PAY.EU;DEFINE SUB(S) TOPICSTR('s') DEST(OWN);+OPEN
+!MOVE QL(PAY.EU) TOQLOCAL(EMPTY);-+IN;-+PAY.*;!CLEAR QL(PAY.EU);-MOVE QL(PAY.EU) TOQLOCAL(OPEN)
+!CLEAR QL(PAY.EU);-ALTER QMGR AUTHREC(DISABLED)
+!DELETE QL(OPEN) PURGE;DEFINE QL(OPEN);-MOVE QL(PAY.EU) TOQLOCAL(OPEN)
+!DELETE QL(OPEN) PURGE;DEFINE QL(OPEN);+OPEN;MOVE QL(PAY.EU) TOQLOCAL(OPEN)
+~MOVE QL(PAY.EU) TOQLOCAL(EMPTY);+PAY.EU;+EMPTY;DEFINE CHANNEL(B) CHLTYPE(SVRCONN)
+~MOVE QL(PAY.EU) TOQLOCAL(EMPTY);MOVE QL(PAY.EU) TOQLOCAL(OPEN);+PAY.EU
+!MOVE QL(PAY.EU) TOQLOCAL(EMPTY);MOVE QL(OWN) TOQLOCAL(PAY.EU) TYPE(ADD);-MOVE QL(PAY.EU) TOQLOCAL(OPEN)
+!MOVE QL(PAY.EU) TOQLOCAL(EMPTY);CLEAR QL(EMPTY);+EMPTY;-+PAY.EU
+!MOVE QL(PAY.EU) TOQLOCAL(EMPTY);!DELETE QL(PAY.EU);DEFINE QALIAS(PAY.EU) TARGET(EMPTY);+PAY.EU
+!CLEAR QL(PAY.EU);+VIA;-DEFINE QALIAS(VIA) TARGET(PAY.EU);-MOVE QL(PAY.EU) TOQLOCAL(OPEN)
+!CLEAR QL(PAY.EU);SET AUTHREC PROFILE(PAY.EU) # AUTHADD(PUT);DEFINE CHANNEL(B) CHLTYPE(SVRCONN)
+!CLEAR QL(EMPTY);+EMPTY
+SET AUTHREC PROFILE(PAY.EU) # AUTHADD(BROWSE);!CLEAR QL(PAY.EU);-+PAY.EU
+SET AUTHREC PROFILE(PAY.EU) # AUTHADD(BROWSE);DELETE QL(PAY.EU);+PAY.EU
+CLEAR QLOCL(PAY.EU);-+PAY.EU
+DELETE QL(PAY.EU);DEFINE QL(PAY.EU);-+PAY.EU
+DELETE QL(OWN);DEFINE CHANNEL(B) CHLTYPE(SVRCONN);MOVE QL(OWN) TOQLOCAL(OPEN)
+!DELETE QL(OWN) PURGE;-DEFINE CHANNEL(B) CHLTYPE(SVRCONN);-SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('eve') AUTHADD(CONNECT)
+DEFINE CHANNEL(B) CHLTYPE(SVRCONN) MCAUSER('bob');!CLEAR QL(OWN);-ALTER CHANNEL(B) CHLTYPE(SVRCONN) MCAUSER('eve')
+DELETE AUTHREC PROFILE(OWN) #;DELETE CHANNEL(A);!CLEAR QL(OWN);+OWN;DEFINE CHANNEL(A) CHLTYPE(SVRCONN)
+DELETE AUTHREC PROFILE(OPEN) #;MOVE QL(PAY.EU) TOQLOCAL(OPEN);!CLEAR QL(OPEN);-+OPEN
+STOP CHANNEL(OUT);!CLEAR QL(X);-ALTER CHANNEL(OUT) CHLTYPE(SDR) CONNAME('b');-MOVE QL(PAY.EU) TOQLOCAL(X) TYPE(ADD);-+PAY.EU
+STOP CHANNEL(OUT);ALTER CHANNEL(OUT) CHLTYPE(SDR) CONNAME('b');!CLEAR QL(X);-START CHANNEL(OUT)
+STOP CHANNEL(OUT);!CLEAR QL(X);ALTER CHANNEL(OUT) CHLTYPE(SDR) HBINT(1);START CHANNEL(OUT)";
+
+#[derive(Default)]
+struct Outcome {
+    /// Who could read the messages from each filled queue at some step.
+    readers: BTreeSet<(String, QueueName)>,
+    withheld: Vec<usize>,
+    has_failure: bool,
+}
+
+/// The origin and the current queue of each message.
+type Messages = BTreeSet<(QueueName, QueueName)>;
+
+fn has_messages(messages: &Messages, queue: &str) -> bool {
+    messages.iter().any(|(_, it)| it.as_str() == queue)
+}
+
+fn perform(
+    state: &mut Rehearsal,
+    messages: &mut Messages,
+    command: &str,
+    marked: &str,
+) -> Result<(), ReasonCode> {
+    let statement = parse(command)
+        .ok()
+        .filter(|_| !marked.starts_with('!'))
+        .ok_or(ReasonCode::OBJECT_IN_USE)?;
+    messages.retain(|(_, it)| purged_queue(&statement).as_ref() != Some(it));
+    if let Statement::MoveQueue { from, to, add } = &statement {
+        let (target, _) = state
+            .queue_manager()
+            .resolve_for_input(to)
+            .map_err(|_| ReasonCode::UNKNOWN_OBJECT_NAME)?;
+        let target = &target.base.name;
+        if target == from || (!add && (target != to || has_messages(messages, to.as_str()))) {
+            return Err(ReasonCode::Q_NOT_EMPTY);
+        }
+        let moved = Vec::from_iter(messages.extract_if(.., |(_, it)| it == from));
+        messages.extend(
+            moved
+                .iter()
+                .map(|(origin, _)| (origin.clone(), target.clone())),
+        );
+        messages.extend(moved.into_iter().filter(|_| marked.starts_with('~')));
+    } else if matches!(&statement, Statement::Delete { name, .. } if has_messages(messages, name)) {
+        return Err(ReasonCode::Q_NOT_EMPTY);
+    } else if let Some(action) = statement.action() {
+        state.apply(action).map_err(|it| it.reason())?;
+    }
+    Ok(())
+}
+
+fn run(before: &Rehearsal, script: &str, is_guarded: bool) -> Outcome {
+    let commands = Vec::from_iter(script.split(';').map(|it| {
+        let it = it.trim_start_matches(['!', '~', '-']);
+        let grant = it
+            .strip_prefix('+')
+            .map(|queue| format!("SET AUTHREC PROFILE('{queue}') # AUTHADD(GET)"));
+        grant
+            .as_deref()
+            .unwrap_or(it)
+            .replace('#', "OBJTYPE(QUEUE) PRINCIPAL('eve')")
+    }));
+    let mut failures = ScriptFailures::new(
+        Restrictions::new(before.queue_manager(), &commands),
+        [].into(),
+    );
+    let (mut state, mut messages) = (
+        before.clone(),
+        filled().into_iter().map(|it| (it.clone(), it)).collect(),
+    );
+    let mut outcome = Outcome {
+        readers: reachable(before.queue_manager()),
+        ..Outcome::default()
+    };
+    for (position, (command, marked)) in commands.iter().zip(script.split(';')).enumerate() {
+        if is_guarded {
+            failures.update(position);
+            if failures.withheld().contains_key(&position) {
+                outcome.withheld.push(position);
+                continue;
+            }
+        }
+        if let Err(reason) = perform(&mut state, &mut messages, command, marked) {
+            failures.note(state.queue_manager(), position, reason);
+            outcome.has_failure = true;
+        }
+        let has_left =
+            queue_to_empty(command).is_some_and(|it| has_messages(&messages, it.as_str()));
+        failures.note_remainder(
+            position,
+            command,
+            if has_left {
+                Remainder::Here
+            } else {
+                Remainder::Nothing
+            },
+        );
+        for (reader, queue) in reachable(state.queue_manager()) {
+            let read = messages.iter().filter(|(_, it)| *it == queue);
+            outcome
+                .readers
+                .extend(read.map(|(origin, _)| (reader.clone(), origin.clone())));
+        }
+    }
+    outcome
+}
+
+#[test]
+fn regression_only_the_commands_that_would_expose_leftovers_are_withheld() {
+    let before = base();
+    for script in CASES.lines() {
+        let marked = script
+            .split(';')
+            .enumerate()
+            .filter(|(_, it)| it.starts_with('-'));
+        assert_eq!(
+            run(&before, script, true).withheld,
+            Vec::from_iter(marked.map(|(it, _)| it)),
+            "{script}"
+        );
+    }
+}
+
+#[test]
+fn whichever_moves_and_purges_fail_no_message_gets_a_reader_that_success_would_have_prevented() {
+    let forms = [
+        "CLEAR QL($)",
+        "DELETE QL($) PURGE;DEFINE QL($)",
+        "MOVE QL($) TOQLOCAL(@) TYPE(ADD)",
+        "MOVE QL($) TOQLOCAL(@) TYPE(ADD);CLEAR QL($);+$",
+        "MOVE QL($) TOQLOCAL(@) TYPE(ADD);DELETE QL($);DEFINE QALIAS($) TARGET(@)",
+        "CLEAR QL(@);MOVE QL($) TOQLOCAL(@)",
+        "+$",
+        "+$*",
+        "DEFINE QALIAS(IN) TARGET($) REPLACE;+IN",
+        "DEFINE CHANNEL(B) CHLTYPE(SVRCONN) MCAUSER('eve') REPLACE",
+    ];
+    let (before, queues) = (base(), ["PAY.EU", "OWN", "OPEN", "EMPTY"]);
+    let mut random = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
+    let (mut below, mut prevented) = (|limit: usize| random.next_u32() as usize % limit, 0);
+    for _ in 0..400 {
+        let parts = [(); 4].map(|()| {
+            let [form, first, step] = [forms.len(), 4, 3].map(&mut below);
+            forms[form]
+                .replace('$', queues[first])
+                .replace('@', queues[(first + step + 1) % 4])
+        });
+        let script = parts.join(";");
+        let intended = run(&before, &script, false);
+        // A second MOVE from a queue is meant for its leftovers. Two changes of the alias would be one plan.
+        let mut single = queues
+            .iter()
+            .map(|it| format!("MOVE QL({it})"))
+            .chain(["+IN".to_owned()]);
+        if intended.has_failure || single.any(|it| script.matches(&it).count() > 1) {
+            continue;
+        }
+        let marked = script.split(';').map(|it| {
+            format!(
+                "{}{it}",
+                queue_to_empty(it).map_or("", |_| ["!", "~", "!", ""][below(4)])
+            )
+        });
+        let marked = Vec::from_iter(marked).join(";");
+        let guarded = run(&before, &marked, true);
+        assert!(
+            guarded.readers.is_subset(&intended.readers),
+            "{marked} {:?}",
+            guarded.withheld
+        );
+        prevented += usize::from(
+            !run(&before, &marked, false)
+                .readers
+                .is_subset(&intended.readers),
+        );
+    }
+    assert!(prevented > 10, "{prevented}");
+}
