@@ -104,7 +104,7 @@ pub use routes::is_local;
 pub use runtime_display::listener_port;
 pub use script::{COMMAND_LENGTH_MAX, FedLine, LINE_LENGTH_MAX, Place, ScriptError, ScriptReader};
 pub use script_failures::{
-    AfterRefusedPurge, Remainder, ScriptFailures, queue_to_empty, sets_partner,
+    Remainder, RunningScript, ScriptFailures, moves_or_purges, queue_to_empty, sets_partner,
 };
 pub use script_guard::{
     ScriptGuard, emptied_queue, is_interruption, may_be_move, purged_queue, runs_alone,

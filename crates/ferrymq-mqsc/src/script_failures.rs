@@ -1,9 +1,9 @@
 //! Finds the commands that a running script must leave out after a failure. All others still run, because they may complete earlier ones,
 //! such as the `DEFINE SUB` after a `DELETE SUB` (ADR 31).
 
-mod after_purge;
 mod dependents;
 mod leftovers;
+mod running_script;
 mod trial;
 
 use std::cell::LazyCell;
@@ -20,8 +20,8 @@ use crate::interim_access::reads;
 use crate::restrictions::object_stays;
 use crate::script_guard::not_run;
 use crate::{Answer, InterimAccess, Rehearsal, Restrictions, Statement, parse};
-pub use after_purge::AfterRefusedPurge;
 pub use leftovers::{Remainder, queue_to_empty, sets_partner};
+pub use running_script::{RunningScript, moves_or_purges};
 use trial::Trial;
 
 /// The failed commands of a script, and the commands that depend on them, by position.
@@ -37,8 +37,8 @@ pub struct ScriptFailures {
     missed_for_readers: BTreeSet<usize>,
     withheld: BTreeMap<usize, Answer>,
     remainders: leftovers::Remainders,
-    /// The first command that was withheld because of a remainder.
-    first_for_leftovers: Option<usize>,
+    /// The first command that was withheld because of a remainder, and the cause.
+    first_for_leftovers: Option<(usize, String)>,
     needs_update: bool,
     /// The commands before this position have run.
     next: usize,
@@ -126,10 +126,11 @@ impl ScriptFailures {
             .any(|(_, it)| *it != Remainder::Nothing)
     }
 
-    /// The answer to the first command that was withheld because messages have remained on a queue.
+    /// The first command that was withheld because messages have remained on a queue, and the cause.
     #[must_use]
-    pub fn refusal_for_leftovers(&self) -> Option<&Answer> {
-        self.withheld.get(&self.first_for_leftovers?)
+    pub fn refusal_for_leftovers(&self) -> Option<(&String, &String)> {
+        let (position, cause) = self.first_for_leftovers.as_ref()?;
+        Some((self.restrictions.commands().get(*position)?, cause))
     }
 
     /// A grant may come between a failed deletion and the `DEFINE` that it blocks, so that failure must be known early.
@@ -217,9 +218,14 @@ impl ScriptFailures {
             if found.is_empty() {
                 found =
                     leftovers::unsafe_commands(&self.restrictions, &script, &self.remainders, next);
-                self.first_for_leftovers = self
-                    .first_for_leftovers
-                    .or_else(|| found.keys().next().copied());
+                if self.first_for_leftovers.is_none() {
+                    self.first_for_leftovers = found.clone().pop_first();
+                }
+                for cause in found.values_mut() {
+                    *cause = format!(
+                        "Not run, because {cause}. Check those messages and take them off the queue, and then run the refused commands in order."
+                    );
+                }
             }
             if found.is_empty() {
                 return;

@@ -101,6 +101,8 @@ fn regression_no_kind_of_script_opens_a_queue_whose_purge_it_has_skipped() {
                 ferrymq mqsc -e 'DISPLAY SUB(S)'
             done
         done
+        ferrymq mqsc -e "$move; $grant; END; ${grant/a-1/B}" && exit 1
+        [ $(ferrymq config export | grep -c newcomers) = 0 ]
         ferrymq mqsc -e "DISPLAY QLOCAL('a-1') CURDEPTH; CLEAR QLOCAL('a-1')"
         sed 's/TYPE(ADD)//' start.mqsc | ferrymq mqsc && exit 1
         [ $(ferrymq config export | grep -c newcomers) = 1 ]
@@ -109,6 +111,46 @@ fn regression_no_kind_of_script_opens_a_queue_whose_purge_it_has_skipped() {
         &shell::run(&Home::new(), &format!("{NODE}{script}")),
         "CURDEPTH(2)",
     );
+}
+
+#[test]
+fn regression_a_script_restores_earlier_access_and_withholds_only_grants_on_leftovers() {
+    let home = Home::new();
+    let dev = Dev::start(&home);
+    let expand = |text: &str| text.replace('@', "SET AUTHREC OBJTYPE(QUEUE) GROUP('g') PROFILE");
+    dev.check(&["mqsc", "-e", &expand("ALTER QMGR AUTHREC(ENABLED);DEFINE QL(A);DEFINE QL(B);DEFINE QL(C);DEFINE QL(EMPTY);@(A) AUTHADD(GET)")], 0);
+    for command in [
+        ["mqsc", "-f"].as_slice(),
+        &["config", "import", "--from=ibm"],
+    ] {
+        for queue in ["A", "B"] {
+            dev.check(&["put", queue, "kept"], 0);
+        }
+        for (script, withheld) in [
+            (
+                "@(A) AUTHRMV(GET);MOVE QL(A) TOQLOCAL(B);CLEAR QL(A);@(A) AUTHADD(GET)",
+                0,
+            ),
+            (
+                "MOVE QL(GONE) TOQLOCAL(B);CLEAR QL(A);CLEAR QL(EMPTY);@(EMPTY) AUTHADD(GET)",
+                0,
+            ),
+            ("MOVE QL(B) TOQLOCAL(NONE);@(B) AUTHADD(GET)", 1),
+            ("CLEAR QL(B) WRONG;@(B) AUTHADD(GET)", 1),
+            (
+                "MOVE QL(B) TOQLOCAL(C);CLEAR QL(C) WRONG;@(C) AUTHADD(GET);CLEAR QL(C)",
+                1,
+            ),
+        ] {
+            let file = home.file("a.mqsc", expand(script));
+            let (out, _) = dev.check(&[command, &[file.as_str()]].concat(), 10);
+            assert_eq!(
+                out.matches("an earlier command may have left").count(),
+                withheld,
+                "{command:?} {out}"
+            );
+        }
+    }
 }
 
 #[test]

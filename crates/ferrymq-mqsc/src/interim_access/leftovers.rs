@@ -6,13 +6,13 @@ use std::collections::BTreeSet;
 
 use ferrymq_authority::{EVERYBODY, REST_PROFILE};
 use ferrymq_objects::{
-    Authority, AuthorityObject, DefinitionKey, Entity, ObjectClass, QueueManager,
+    Authority, AuthorityObject, DefinitionKey, Entity, ObjectClass, Queue, QueueManager, Usage,
 };
 use ferrymq_types::{ChannelName, QueueName};
 
 use super::{InterimAccess, describe, describe_gain};
 use crate::admission::{Admission, serves_applications};
-use crate::routes::{Place, sent_queue};
+use crate::routes::{Place, Traffic, sent_queue};
 
 impl InterimAccess<'_> {
     /// A dynamic queue is in no state, so [`Self::follow`] does not compare its authorities.
@@ -101,25 +101,67 @@ impl InterimAccess<'_> {
         {
             return None;
         }
-        let (place, everybody) = (
-            Place::Queue(queue.clone()),
-            Entity::Group(EVERYBODY.to_owned()),
-        );
+        let place = Place::Queue(queue.clone());
         // A later command may restore an earlier authority.
-        let has_other_reader = [self.before, state].into_iter().any(|objects| {
-            let entities = BTreeSet::from_iter(
-                objects
-                    .authorities
-                    .values()
-                    .flat_map(|it| it.keys())
-                    .chain([&everybody]),
-            );
-            entities.into_iter().any(|it| {
-                self.can_read(objects, it, Authority::Browse, &place)
-                    && !self.reads_any(it, Authority::Browse, targets)
-            })
+        let mut readers = [self.before, state]
+            .into_iter()
+            .flat_map(|it| self.readers(it, &place));
+        readers
+            .any(|it| !self.reads_any(&it, Authority::Browse, targets))
+            .then(|| "more applications could connect and read them".to_owned())
+    }
+
+    /// Describes a new route on which messages that fail or expire on `queue` would reach others.
+    pub(crate) fn new_route_for_leftovers(
+        &self,
+        [previous, state]: [&QueueManager; 2],
+        queue: &QueueName,
+        targets: &BTreeSet<Place>,
+    ) -> Option<String> {
+        let all = [
+            Traffic::Backouts(queue.clone()),
+            Traffic::Failed(queue.to_string()),
+            Traffic::Expired(queue.to_string()),
+            Traffic::DeadLetters,
+        ];
+        let mut added = all.iter().flat_map(|traffic| {
+            let [first, old, new] = [self.before, previous, state].map(|it| traffic.route(it).ends);
+            &(&new - &old) - &first
         });
-        has_other_reader.then(|| "more applications could connect and read them".to_owned())
+        let own = Place::Queue(queue.clone());
+        let exposes = added.any(|end| {
+            let mut readers = [state, self.after]
+                .into_iter()
+                .flat_map(|it| self.readers(it, &end));
+            end.queue()
+                .is_none_or(|it| usage(self.after, it) == Some(Usage::Transmission))
+                || readers.any(|it| {
+                    !self.can_read(self.before, &it, Authority::Browse, &own)
+                        && !self.reads_any(&it, Authority::Browse, targets)
+                })
+        });
+        if exposes {
+            return Some("they could reach other readers if they fail or expire".to_owned());
+        }
+        let mut rules = state
+            .dead_letter_rules
+            .iter()
+            .filter(|_| usage(state, queue) == Some(Usage::DeadLetter));
+        let (name, _) =
+            rules.find(|(name, it)| previous.dead_letter_rules.get(*name) != Some(it))?;
+        Some(format!("dead-letter rule {name} could send them on"))
+    }
+
+    fn readers(&self, objects: &QueueManager, place: &Place) -> BTreeSet<Entity> {
+        let mut all = BTreeSet::from_iter(
+            objects
+                .authorities
+                .values()
+                .flat_map(|it| it.keys().cloned()),
+        );
+        all.insert(Entity::Group(EVERYBODY.to_owned()));
+        all.retain(|it| self.can_read(objects, it, Authority::Browse, place));
+        all
     }
 
     fn reads_any(&self, entity: &Entity, right: Authority, targets: &BTreeSet<Place>) -> bool {
@@ -127,4 +169,11 @@ impl InterimAccess<'_> {
             .iter()
             .any(|it| self.can_read(self.after, entity, right, it))
     }
+}
+
+fn usage(objects: &QueueManager, queue: &QueueName) -> Option<Usage> {
+    let Queue::Local(local) = objects.queues.get(queue)? else {
+        return None;
+    };
+    Some(objects.usage_of(local))
 }

@@ -34,21 +34,6 @@ impl Remainder {
             Self::Nothing
         }
     }
-
-    /// For a caller that knows only this queue manager's depth. Other members are assumed to have messages.
-    #[must_use]
-    pub fn of_depth(objects: &QueueManager, queue: &QueueName, is_empty: bool) -> Self {
-        let is_shared = objects.attributes.uniform_cluster().is_some()
-            && objects
-                .queues
-                .get(queue)
-                .is_some_and(|it| it.base().is_shared());
-        match (is_empty, is_shared) {
-            (false, _) => Self::Here,
-            (true, true) => Self::Elsewhere,
-            (true, false) => Self::Nothing,
-        }
-    }
 }
 
 /// The queue that has no messages after a `MOVE`, `CLEAR` or `DELETE QLOCAL`. The command may have a syntax error.
@@ -94,7 +79,7 @@ fn readdressed_channel(statement: &Statement) -> Option<&String> {
     .then_some(name)
 }
 
-/// The commands that have not simply emptied their queues, as the script has them, by position.
+/// The commands that were to empty a queue, as the script has them, and their known results, by position.
 pub(super) type Remainders = BTreeMap<usize, (String, Remainder)>;
 
 /// What the script meant to do with leftovers.
@@ -115,6 +100,15 @@ struct Leftover {
 }
 
 impl Leftover {
+    fn cause(&self, queue: &QueueName, effect: &str) -> String {
+        let place = if self.is_here {
+            ""
+        } else {
+            " on other members of the uniform cluster"
+        };
+        format!("an earlier command may have left messages on {queue}{place}, and {effect}")
+    }
+
     /// Why the definition that leads from the first of the `states` to the second must not run.
     fn exposure(
         &self,
@@ -127,14 +121,17 @@ impl Leftover {
             Intent::Move(places) => places,
             Intent::Discard | Intent::Unknown => &BTreeSet::new(),
         };
-        // The script has not tried to take the messages from their readers.
-        let readers_stay = self.intent == Intent::Unknown;
+        // No command has tried to take these messages from their readers.
+        let readers_stay = self.intent == Intent::Unknown || !self.is_here;
         let mut effect =
             access.new_reader_of_leftovers(position, states, queue, targets, readers_stay);
         if effect.is_none() && !readers_stay {
             effect = access.new_caller_for_leftovers(position, states, queue, targets);
         }
-        effect.map(|it| refusal(queue, &it))
+        if effect.is_none() && self.intent != Intent::Unknown {
+            effect = access.new_route_for_leftovers(states, queue, targets);
+        }
+        effect.map(|it| self.cause(queue, &it))
     }
 }
 
@@ -158,11 +155,27 @@ impl Tracker {
         for queue in places.iter().filter_map(Place::queue) {
             self.targets.remove(queue);
             // The queue now has messages for different targets, so no MOVE suits them all.
-            if let Some(it) = self.leftovers.get_mut(queue) {
+            if let Some(it) = self
+                .leftovers
+                .get_mut(queue)
+                .filter(|it| it.intent != Intent::Unknown)
+            {
                 (it.intent, it.may_move) = (Intent::Discard, false);
             }
         }
         self.targets.insert(from.clone(), places);
+    }
+
+    /// A later `MOVE` from the target of a refused one was meant for its messages, not for leftovers.
+    fn note_refused(&mut self, state: &QueueManager, statement: &Statement) {
+        if let Statement::MoveQueue { from, to, .. } = statement {
+            // The target may not lead where it was meant to.
+            self.targets.insert(from.clone(), BTreeSet::new());
+            let places = Route::of(state, to).places(state);
+            for (queue, it) in &mut self.leftovers {
+                it.may_move &= !places.contains(&Place::Queue(queue.clone()));
+            }
+        }
     }
 
     fn note_remainder(&mut self, queue: QueueName, purges: bool, remainder: Remainder) {
@@ -186,19 +199,41 @@ impl Tracker {
         }
     }
 
-    /// Why a command that changes no definition must not run.
-    fn misdirection(&self, state: &QueueManager, statement: &Statement) -> Option<String> {
-        let here = |queue: &QueueName| self.leftovers.get(queue).filter(|it| it.is_here);
+    /// Why a command that changes no definition must not run. `is_moved_later` finds the sources of later moves.
+    fn misdirection(
+        &self,
+        state: &QueueManager,
+        statement: &Statement,
+        is_moved_later: impl Fn(&QueueName) -> bool,
+    ) -> Option<String> {
+        let here = |queue: &QueueName| {
+            self.leftovers
+                .get(queue)
+                .filter(|it| it.is_here && it.intent != Intent::Unknown)
+        };
         if let Statement::MoveQueue { from, to, .. } = statement {
-            (!here(from)?.may_move).then(|| refusal(from, &format!("they would go to {to}")))
+            if let Some(it) = here(from).filter(|it| !it.may_move) {
+                return Some(it.cause(from, &format!("they would go to {to}")));
+            }
+            // That later MOVE would be refused, and strand these messages too.
+            let places = Route::of(state, to).places(state);
+            let mut passed = places
+                .iter()
+                .filter_map(Place::queue)
+                .filter(|it| is_moved_later(it));
+            passed.find_map(|it| {
+                Some(here(it)?.cause(
+                    it,
+                    &format!("a later MOVE would take them along with those of {from}"),
+                ))
+            })
         } else if let Statement::StartChannel { name, .. } = statement {
-            let queue = sent_queue(state, name).filter(|it| {
-                self.readdressed.contains(name.as_str())
-                    && here(it).is_some_and(|it| it.intent != Intent::Unknown)
-            })?;
-            Some(refusal(
+            // Even an unchanged value counts, because an earlier run of the script may have changed it.
+            let queue =
+                sent_queue(state, name).filter(|_| self.readdressed.contains(name.as_str()))?;
+            Some(here(&queue)?.cause(
                 &queue,
-                &format!("channel {name} could send them to another partner"),
+                &format!("channel {name} would send them to the partner that this script sets"),
             ))
         } else {
             None
@@ -206,13 +241,7 @@ impl Tracker {
     }
 }
 
-fn refusal(queue: &QueueName, effect: &str) -> String {
-    format!(
-        "Not run, because an earlier command may have left messages on {queue}, and {effect}. Empty that queue (in a uniform cluster, on every member), and then run the refused commands in order."
-    )
-}
-
-/// The commands from `next` on that would expose or misdirect leftovers, each with the text of its refusal.
+/// The commands from `next` on that would expose or misdirect leftovers, each with the cause.
 ///
 /// `script` has the commands that have run or are going to. Those without a remainder are expected to succeed.
 pub(super) fn unsafe_commands(
@@ -235,6 +264,12 @@ pub(super) fn unsafe_commands(
             .zip(&commands)
             .filter_map(|(position, it)| Some((Place::Queue(queue_to_empty(it)?), position))),
     );
+    let last_moved = BTreeMap::from_iter(script.iter().filter_map(|(position, it)| {
+        let Statement::MoveQueue { from, .. } = it else {
+            return None;
+        };
+        Some((from, position))
+    }));
     let mut access = InterimAccess::after_failure(before, intended);
     let (mut tracker, mut found) = (Tracker::default(), BTreeMap::new());
     for statement in restrictions.earlier().iter().flat_map(|it| parse(it)) {
@@ -248,6 +283,8 @@ pub(super) fn unsafe_commands(
             let states = [previous.queue_manager(), state.queue_manager()];
             access.follow(position, states[1], key.as_slice());
             let emptied = queue_to_empty(command);
+            let is_moved_later =
+                |queue: &QueueName| last_moved.get(queue).is_some_and(|it| **it > position);
             let mut others = tracker
                 .leftovers
                 .iter()
@@ -255,10 +292,11 @@ pub(super) fn unsafe_commands(
             let exposure =
                 others.find_map(|(queue, it)| it.exposure(&mut access, position, states, queue));
             if let Some(text) = exposure
-                .or_else(|| tracker.misdirection(states[1], statement))
+                .or_else(|| tracker.misdirection(states[1], statement, is_moved_later))
                 .filter(|_| position >= next)
             {
                 found.insert(position, text);
+                tracker.note_refused(states[1], statement);
                 state = previous;
                 access.follow(position, state.queue_manager(), key.as_slice());
             } else if has_run {
@@ -272,6 +310,8 @@ pub(super) fn unsafe_commands(
                     }
                 }
             }
+        } else if let Ok(statement) = parse(command) {
+            tracker.note_refused(state.queue_manager(), &statement);
         }
         let Some(queue) = queue_to_empty(command) else {
             continue;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ferrymq_engine::{DeadLetterReply, DeadLetterRequest};
-use ferrymq_mqsc::{Remainder, Statement, queue_to_empty};
+use ferrymq_mqsc::{Answer, Remainder, Statement, queue_to_empty};
 use ferrymq_objects::{Action, OperatorMessage, QueueManager};
 use ferrymq_proto::admin_v1::CountMessagesRequest;
 use ferrymq_proto::admin_v1::dlq_client::DlqClient;
@@ -71,6 +71,15 @@ impl Executor<'_> {
                 remaining.join(", ")
             ),
         })
+    }
+
+    /// As [`Self::left_by`], for a command that may have succeeded.
+    pub(super) async fn left_after(&self, command: &str, answer: &Answer) -> Remainder {
+        if answer.is_done() {
+            Remainder::of_answer(&answer.lines)
+        } else {
+            Box::pin(self.left_by(command)).await
+        }
     }
 
     /// What a command that has failed or is skipped leaves on the queue that it was to empty. An unknown depth counts as messages.

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ferrymq_mqsc::{AfterRefusedPurge, Answer, Remainder, ScriptGuard, Statement, without_secrets};
+use ferrymq_mqsc::{
+    Answer, Remainder, RunningScript, ScriptGuard, Statement, moves_or_purges, without_secrets,
+};
 use ferrymq_objects::{Action, KeptKind, ObjectKind, OperatorMessage};
 use ferrymq_types::{QueueName, ReasonCode};
 
@@ -40,7 +42,8 @@ pub(crate) async fn run_all(
         asker,
         seen: seen.unwrap_or_else(|| server.host().applied()),
     };
-    let mut answers = Vec::with_capacity(commands.len());
+    let first_objects = local.handle.objects();
+    let mut answers: Vec<Answer> = Vec::with_capacity(commands.len());
     let mut definitions: Vec<Definition<'_>> = Vec::new();
     let (mut changed, mut guard) = (BTreeSet::new(), ScriptGuard::default());
     for command in commands {
@@ -61,22 +64,24 @@ pub(crate) async fn run_all(
                 changed.extend(key);
             }
             None => {
-                let is_refused_purge = !guard.is_interrupted() && guard.refusal(command).is_some();
-                answers.push(executor().run_guarded(command, &mut guard).await);
-                if is_refused_purge
-                    && let remainder = Box::pin(executor().left_by(command)).await
+                let answer = executor().run_guarded(command, &mut guard).await;
+                let (earlier, rest) = commands.split_at(answers.len());
+                if let [_, rest @ ..] = rest
+                    && !rest.is_empty()
+                    && moves_or_purges(command)
+                    && let remainder = executor().left_after(command, &answer).await
                     && remainder != Remainder::Nothing
                 {
-                    let (earlier, rest) = commands.split_at(answers.len());
-                    let script = Box::new(AfterRefusedPurge::new(
-                        &local.handle.objects(),
-                        earlier,
-                        command,
-                        remainder,
-                    ));
+                    let mut script = Box::new(RunningScript::new(&first_objects, &[]));
+                    for (command, answer) in earlier.iter().zip(&answers) {
+                        script.note(command, answer.reason, Remainder::Nothing);
+                    }
+                    script.note(command, answer.reason, remainder);
+                    answers.push(answer);
                     answers.extend(Box::pin(run_rest(executor, rest, script, guard)).await);
                     return answers;
                 }
+                answers.push(answer);
             }
         }
     }
@@ -84,11 +89,11 @@ pub(crate) async fn run_all(
     answers
 }
 
-/// Runs the commands after a refused purge, without those that would expose its messages.
+/// Runs the commands after one that has left messages on its queue, without those that would expose them.
 async fn run_rest<'a>(
     executor: impl Fn() -> Executor<'a>,
     commands: &[String],
-    mut script: Box<AfterRefusedPurge>,
+    mut script: Box<RunningScript>,
     mut guard: ScriptGuard,
 ) -> Vec<Answer> {
     let (mut answers, mut unseen) = (Vec::new(), commands.to_vec());
@@ -107,7 +112,11 @@ async fn run_rest<'a>(
             }
             None => executor().run_guarded(command, &mut guard).await,
         };
-        script.note(command, answer.reason, &answer.lines);
+        script.note(
+            command,
+            answer.reason,
+            executor().left_after(command, &answer).await,
+        );
         answers.push(answer);
     }
     answers.resize(

@@ -45,21 +45,24 @@ pub(crate) async fn run(
 }
 
 /// The definitions as MQSC, and their version.
-async fn exported(connected: &Connected) -> Result<(Vec<String>, u64), Failure> {
+pub(super) async fn exported(connected: &Connected) -> Result<(Vec<String>, u64), Failure> {
     let queue_manager = connected.queue_manager();
     let admin = connected.client.admin();
     Ok(admin.export_definitions(&queue_manager).await?)
 }
 
 /// The definitions of the queue manager, to be changed here alone, and their version.
-pub(super) async fn rehearsal(connected: &Connected) -> Result<(Rehearsal, u64), Failure> {
+async fn rehearsal(connected: &Connected) -> Result<(Rehearsal, u64), Failure> {
     let (lines, version) = exported(connected).await?;
-    let rehearsal = Rehearsal::of_export(&lines).map_err(|why| {
+    Ok((parse_export(&lines)?, version))
+}
+
+pub(super) fn parse_export(lines: &[String]) -> Result<Rehearsal, Failure> {
+    Rehearsal::of_export(lines).map_err(|why| {
         Failure::System(format!(
             "cannot parse the queue manager's definitions: {why}"
         ))
-    })?;
-    Ok((rehearsal, version))
+    })
 }
 
 fn read(path: &Path) -> Result<Vec<ScriptCommand>, Failure> {

@@ -19,7 +19,6 @@ mod get;
 mod holds;
 mod init;
 mod jms_url;
-mod leftovers;
 mod lines;
 mod man;
 mod mqsc;

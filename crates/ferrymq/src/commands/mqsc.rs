@@ -1,6 +1,7 @@
 //! `ferrymq mqsc`: scripts, single commands, a shell.
 
 mod editor;
+mod leftovers;
 mod shell;
 
 use std::collections::VecDeque;
@@ -9,21 +10,20 @@ use ferrymq_client::admin_wire::{DisplayedObject, RunMqscResponse};
 use ferrymq_client::{COMMANDS_TOGETHER_MAX, ClientError};
 use ferrymq_conversion::text_file::Syntax;
 use ferrymq_mqsc::{
-    AfterRefusedPurge, Answer, Place, Report, ScriptError, ScriptGuard, ScriptReader, Statement,
-    parse,
+    Answer, Place, Report, ScriptError, ScriptGuard, ScriptReader, Statement, parse,
 };
 use serde::Serialize;
 use serde_json::{Map, Value};
 use tokio::sync::mpsc;
 
 use crate::cli::MqscArgs;
-use crate::commands::leftovers::after_refused_purge;
 use crate::commands::seen::Seen;
 use crate::commands::sugar::succeeded;
 use crate::failure::Failure;
 use crate::input;
 use crate::invocation::{Connected, Invocation, Retry};
 use crate::text_input::{read_text, script_lines};
+use leftovers::LeftoverGuard;
 
 /// The name of the queue manager in the report if nobody said it.
 const UNNAMED: &str = "(default)";
@@ -64,6 +64,13 @@ const LINES_AHEAD_MAX: usize = 50 * COMMANDS_TOGETHER_MAX;
 const BYTES_TOGETHER_MAX: usize = 1024 * 1024;
 
 impl Lines {
+    fn may_have_more(&self) -> bool {
+        match self {
+            Self::Given(lines) => lines.len() > 0,
+            Self::Stdin(lines) => !(lines.is_closed() && lines.is_empty()),
+        }
+    }
+
     /// The next lines, as many as are there. None at the end.
     async fn some(&mut self) -> Result<Vec<String>, Failure> {
         let mut some = Vec::from_iter(self.next().await?);
@@ -131,7 +138,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: MqscArgs) -> Result<(
         upcoming: VecDeque::new(),
         ahead: VecDeque::new(),
         guard: ScriptGuard::default(),
-        after_purge: None,
+        leftovers: LeftoverGuard::default(),
         ended: false,
         is_shell,
         seen: Seen::default(),
@@ -168,7 +175,7 @@ struct Script {
     /// Answers to the first of them.
     ahead: VecDeque<RunMqscResponse>,
     guard: ScriptGuard,
-    after_purge: Option<Box<AfterRefusedPurge>>,
+    leftovers: LeftoverGuard,
     /// `END` was read.
     ended: bool,
     /// Whether a person types: nothing is gathered for a report then.
@@ -200,6 +207,18 @@ async fn whole(
                 let commands = fed.commands.iter().flatten().cloned();
                 script.upcoming.extend(commands);
                 read.push_back((line, fed, script.reader.is_continued()));
+            }
+            if let Some(end) = script.upcoming.iter().position(|it| is_end(it)) {
+                script.upcoming.truncate(end);
+            }
+            if let Some(connected) = &script.connected {
+                Box::pin(script.leftovers.look_ahead(
+                    connected,
+                    script.commands.len(),
+                    &script.upcoming,
+                    lines.may_have_more(),
+                ))
+                .await;
             }
         }
         let Some((line, fed, is_continued)) = read.pop_front() else {
@@ -256,6 +275,10 @@ async fn whole(
     }
 }
 
+fn is_end(command: &str) -> bool {
+    matches!(parse(command), Ok(Statement::End))
+}
+
 /// Whether a command defines something, and can be made together with others.
 const fn defines(statement: &Statement) -> bool {
     matches!(
@@ -308,19 +331,8 @@ impl Script {
         if let Some(response) = self.ahead.pop_front() {
             return Ok(self.keep(command, &response));
         }
-        let is_guarded = self.connected.is_some() && !self.is_shell;
-        let withheld = self
-            .after_purge
-            .as_mut()
-            .and_then(|it| it.refusal(core::iter::once(&command).chain(&self.upcoming)));
-        if let Some(refusal) = self
-            .guard
-            .refusal(&command)
-            .filter(|_| is_guarded)
-            .or(withheld)
-        {
-            self.answer(command.clone(), &refusal);
-            Box::pin(self.protect_leftovers(invocation, &command)).await?;
+        if let Some(refusal) = Box::pin(self.refusal(invocation, &command)).await? {
+            self.answer(command, &refusal);
             return Ok(false);
         }
         let parsed = parse(&command);
@@ -329,7 +341,12 @@ impl Script {
                 self.ended = true;
                 return Ok(true);
             }
-            Ok(statement) if defines(statement) && is_guarded && self.after_purge.is_none() => {
+            Ok(statement)
+                if defines(statement)
+                    && self.connected.is_some()
+                    && !self.is_shell
+                    && !self.leftovers.is_active() =>
+            {
                 let response = self.define(invocation, &command).await?;
                 return Ok(self.keep(command, &response));
             }
@@ -365,24 +382,33 @@ impl Script {
         Ok(self.keep(command, &response))
     }
 
-    /// Takes a command that was not sent. The first such command is a purge, unless the script was interrupted.
-    async fn protect_leftovers(
+    /// The answer to a command that earlier failures have made unsafe.
+    async fn refusal(
         &mut self,
         invocation: &Invocation,
         command: &str,
-    ) -> Result<(), Failure> {
-        if let (Some(connected), None, false) = (
-            &self.connected,
-            &self.after_purge,
-            self.guard.is_interrupted(),
-        ) {
-            let earlier = Vec::from_iter(self.commands.iter().map(|it| it.command.clone()));
-            let found = after_refused_purge(invocation, connected, &earlier, command).await;
-            self.after_purge = found.map_err(|it| {
-                it.after(format!("the script ended at command {}, a purge after a failed MOVE, because the rest could not be checked", earlier.len()))
-            })?;
+    ) -> Result<Option<Answer>, Failure> {
+        let Some(connected) = self
+            .connected
+            .as_ref()
+            .filter(|_| !self.is_shell && !is_end(command))
+        else {
+            return Ok(None);
+        };
+        let refusal = self.guard.refusal(command);
+        if self.guard.is_interrupted() {
+            return Ok(refusal);
         }
-        Ok(())
+        let noted = self
+            .leftovers
+            .note(invocation, connected, &self.commands)
+            .await;
+        noted.map_err(|it| it.after(format!("{} commands processed; the last may have left messages, and the rest cannot be checked", self.commands.len())))?;
+        let next = command.to_owned();
+        Ok(refusal.or_else(|| {
+            self.leftovers
+                .refusal(core::iter::once(&next).chain(&self.upcoming))
+        }))
     }
 
     /// Makes a definition, and with it those that follow it, whose answers are kept for their turn.
@@ -426,10 +452,6 @@ impl Script {
     fn keep(&mut self, command: String, response: &RunMqscResponse) -> bool {
         let reason = ferrymq_types::ReasonCode::new(response.reason);
         self.guard.note(&command, reason, &response.lines);
-        // Lines that could not be joined are no command.
-        if let Some(rest) = self.after_purge.as_mut().filter(|_| !command.is_empty()) {
-            rest.note(&command, reason, &response.lines);
-        }
         let failed = response.reason != 0 || response.completion_code == 2;
         self.report
             .lines(&response.lines, response.syntax_error, failed);

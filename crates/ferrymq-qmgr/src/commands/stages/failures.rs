@@ -6,7 +6,7 @@ use std::sync::Arc;
 use ferrymq_mqsc::{Answer, Remainder, Restrictions, ScriptFailures, is_interruption};
 use ferrymq_objects::QueueManager;
 
-use super::{History, Rules, describe_missed};
+use super::{History, Rules, describe_missed, quoted};
 use crate::queue_managers::LocalQueueManager;
 
 /// Positions count from the first command of the stage.
@@ -94,10 +94,10 @@ impl<'a> StageFailures<'a> {
                     .refusal_for_leftovers()
                     .filter(|_| self.rules.must_finish && !self.rules.is_strict)
                 {
-                    Some(it) => {
+                    Some((command, cause)) => {
                         self.missed = Some(format!(
-                            "a command is refused: {} Correct the command that was to empty it",
-                            it.lines.join(" ")
+                            "{} is refused: {cause}. Remove that command until the queue is empty, or put it earlier to allow that access",
+                            quoted(command)
                         ))
                     }
                     None => self.script = Some(script),

@@ -273,3 +273,21 @@ async fn regression_neither_queue_of_an_unfinished_move_is_opened_without_its_pu
     );
     rig.stop().await;
 }
+
+#[tokio::test]
+async fn regression_the_messages_of_other_members_do_not_keep_back_a_new_channel() {
+    let rig = with_messages(&[1]).await;
+    assert_eq!(
+        run(
+            &rig,
+            &[
+                "CLEAR QLOCAL(A)",
+                "DEFINE CHANNEL(SHOP) CHLTYPE(SVRCONN)",
+                GRANT
+            ]
+        )
+        .await,
+        [2]
+    );
+    rig.stop().await;
+}

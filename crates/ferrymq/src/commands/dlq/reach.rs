@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use ferrymq_client::admin_wire::{MoveMessagesRequest, MoveMessagesResponse, UniformCluster};
 use ferrymq_client::{Client, ClientError, ClusterMove, Responses};
+use ferrymq_mqsc::Remainder;
 use ferrymq_types::{QueueName, ReasonCode};
 use futures::future::join_all;
 
 use crate::commands::sugar;
+use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation};
 
 /// The move is done by then, so it does not wait long for a member's depth.
@@ -125,6 +127,45 @@ pub(super) async fn mention_leftovers(
             counts.join(", ")
         ));
     }
+}
+
+/// What a failed command has left on a queue. An unknown depth counts as messages.
+pub(crate) async fn left_on(
+    invocation: &Invocation,
+    connected: &Connected,
+    queue: &QueueName,
+) -> Result<Remainder, Failure> {
+    let (client, query) = (
+        invocation.client_for_one(connected),
+        format!("DISPLAY QUEUE('{queue}') CURDEPTH"),
+    );
+    let answer = client
+        .admin()
+        .run_mqsc(&connected.queue_manager(), &query)
+        .await?;
+    let depth = answer
+        .objects
+        .iter()
+        .find_map(|it| sugar::attribute(it, "CURDEPTH"));
+    match (ReasonCode::new(answer.reason), depth) {
+        (ReasonCode::NONE | ReasonCode::UNKNOWN_OBJECT_NAME, None) => {
+            return Ok(Remainder::Nothing);
+        }
+        (ReasonCode::NONE, Some("0")) => {}
+        _ => return Ok(Remainder::Here),
+    }
+    if let Some((_, cluster)) = Box::pin(others(connected)).await
+        && !cluster
+            .own_queues
+            .iter()
+            .any(|own| QueueName::are_same(own, queue.as_str()))
+        && !remainders(connected, cluster.members.iter(), queue.as_str())
+            .await
+            .is_empty()
+    {
+        return Ok(Remainder::Elsewhere);
+    }
+    Ok(Remainder::Nothing)
 }
 
 async fn remainders(

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use ferrymq_mqsc::{Rehearsal, Remainder, Restrictions, ScriptFailures, Statement};
+use ferrymq_mqsc::{Rehearsal, Remainder, Restrictions, ScriptFailures, Statement, queue_to_empty};
 use ferrymq_types::ReasonCode;
 
 use super::stages::{NO_PLANS, Stage};
 use crate::commands::config::Runner;
-use crate::commands::leftovers::remainder;
+use crate::commands::dlq::left_on;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation};
 
@@ -123,16 +123,20 @@ impl<'a> Execution<'a> {
         position: usize,
         text: &str,
     ) -> Result<(), Failure> {
-        if !self.runner.is_interrupted() {
-            let found = Box::pin(remainder(
-                invocation,
-                self.runner.connected(),
-                self.reached.queue_manager(),
-                text,
-            ))
-            .await?;
-            self.note_remainder(position, text, found);
-        }
+        let Some(queue) = queue_to_empty(text).filter(|_| !self.runner.is_interrupted()) else {
+            return Ok(());
+        };
+        // Only the moves before an invalid command are still to run.
+        let gets_messages = self
+            .singles
+            .range(..position)
+            .any(|(_, it)| matches!(it, Statement::MoveQueue { to, .. } if *to == queue));
+        let found = if gets_messages {
+            Remainder::Here
+        } else {
+            Box::pin(left_on(invocation, self.runner.connected(), &queue)).await?
+        };
+        self.note_remainder(position, text, found);
         Ok(())
     }
 
