@@ -395,7 +395,9 @@ impl<'a> Runner<'a> {
             .iter()
             .zip(&self.commands)
             .enumerate()
-            .skip(self.progress.next);
+            .skip(self.progress.next)
+            // No stage goes beyond a MOVE.
+            .take_while(|(_, (_, it))| !matches!(parse(it), Ok(Statement::MoveQueue { .. })));
         let skipped = (0..)
             .zip(rest)
             .filter(|(_, (position, (written, command)))| {

@@ -78,7 +78,7 @@ pub(crate) struct History {
     /// The channels that earlier stages have stopped.
     #[prost(string, repeated, tag = "3")]
     pub(crate) stopped: Vec<String>,
-    /// The remaining commands that were written to empty a queue and will not, as written, by position.
+    /// The original text of the stage's skipped moves and purges, by position.
     #[prost(btree_map = "uint32, string", tag = "4")]
     pub(crate) skipped: BTreeMap<u32, String>,
 }
