@@ -12,7 +12,7 @@ use ferrymq_types::{ChannelName, QueueName};
 
 use super::{InterimAccess, describe, describe_gain};
 use crate::admission::{Admission, serves_applications};
-use crate::routes::{Place, Traffic, sent_queue};
+use crate::routes::{Place, Traffic, is_local, sent_queue};
 
 impl InterimAccess<'_> {
     /// A dynamic queue is in no state, so [`Self::follow`] does not compare its authorities.
@@ -111,25 +111,49 @@ impl InterimAccess<'_> {
             .then(|| "more applications could connect and read them".to_owned())
     }
 
-    /// Describes a new route on which messages that fail or expire on `queue` would reach others.
+    /// Describes a new way in which messages that fail or expire on `queue` would reach others.
     pub(crate) fn new_route_for_leftovers(
-        &self,
+        &mut self,
+        step: usize,
         [previous, state]: [&QueueManager; 2],
         queue: &QueueName,
         targets: &BTreeSet<Place>,
     ) -> Option<String> {
-        let all = [
-            Traffic::Backouts(queue.clone()),
-            Traffic::Failed(queue.to_string()),
-            Traffic::Expired(queue.to_string()),
-            Traffic::DeadLetters,
-        ];
-        let mut added = all.iter().flat_map(|traffic| {
-            let [first, old, new] = [self.before, previous, state].map(|it| traffic.route(it).ends);
-            &(&new - &old) - &first
+        let ends = |objects, queue| {
+            BTreeSet::from_iter(
+                failure_traffic(queue)
+                    .iter()
+                    .flat_map(|it| it.route(objects).ends),
+            )
+        };
+        // They could also have failed on their targets.
+        let further = targets
+            .iter()
+            .filter_map(Place::queue)
+            .flat_map(|it| ends(self.after, it));
+        let targets = &BTreeSet::from_iter(further.chain(targets.iter().cloned()));
+        let current = ends(state, queue);
+        let mut others = current
+            .difference(targets)
+            .filter_map(Place::queue)
+            .filter(|it| is_local(previous, it));
+        let has_new_reader = others.any(|it| {
+            self.new_reader_of_leftovers(step, [previous, state], it, targets, true)
+                .is_some()
+        });
+        // An end also counts as new when its queue is defined.
+        let mut added = failure_traffic(queue).into_iter().flat_map(|traffic| {
+            let [first, old, new] = [self.before, previous, state].map(|objects| {
+                let ends = traffic.route(objects).ends.into_iter();
+                BTreeSet::from_iter(
+                    ends.map(|it| (it.queue().is_some_and(|it| is_local(objects, it)), it)),
+                )
+            });
+            new.into_iter()
+                .filter(move |it| !(old.contains(it) || first.contains(it)))
         });
         let own = Place::Queue(queue.clone());
-        let exposes = added.any(|end| {
+        let exposes = added.any(|(_, end)| {
             let mut readers = [state, self.after]
                 .into_iter()
                 .flat_map(|it| self.readers(it, &end));
@@ -140,7 +164,7 @@ impl InterimAccess<'_> {
                         && !self.reads_any(&it, Authority::Browse, targets)
                 })
         });
-        if exposes {
+        if has_new_reader || exposes {
             return Some("they could reach other readers if they fail or expire".to_owned());
         }
         let mut rules = state
@@ -176,4 +200,13 @@ fn usage(objects: &QueueManager, queue: &QueueName) -> Option<Usage> {
         return None;
     };
     Some(objects.usage_of(local))
+}
+
+fn failure_traffic(queue: &QueueName) -> [Traffic; 4] {
+    [
+        Traffic::Backouts(queue.clone()),
+        Traffic::Failed(queue.to_string()),
+        Traffic::Expired(queue.to_string()),
+        Traffic::DeadLetters,
+    ]
 }

@@ -79,30 +79,6 @@ fn readdressed_channel(statement: &Statement) -> Option<&String> {
     .then_some(name)
 }
 
-/// A local queue's definition gives no access to another queue, and its deletion gives none at all.
-fn may_concern(statement: &Statement, queue: &QueueName) -> bool {
-    if let Statement::Define {
-        kind: ObjectKind::LocalQueue,
-        name,
-        ..
-    }
-    | Statement::Alter {
-        kind: ObjectKind::LocalQueue,
-        name,
-        ..
-    } = statement
-    {
-        return QueueName::are_same(name, queue.as_str());
-    }
-    !matches!(
-        statement,
-        Statement::Delete {
-            kind: DeleteKind::Kind(ObjectKind::LocalQueue),
-            ..
-        }
-    )
-}
-
 /// The commands that were to empty a queue, as the script has them, and their known results, by position.
 pub(super) type Remainders = BTreeMap<usize, (String, Remainder)>;
 
@@ -153,7 +129,7 @@ impl Leftover {
             effect = access.new_caller_for_leftovers(position, states, queue, targets);
         }
         if effect.is_none() && self.intent != Intent::Unknown {
-            effect = access.new_route_for_leftovers(states, queue, targets);
+            effect = access.new_route_for_leftovers(position, states, queue, targets);
         }
         effect.map(|it| self.cause(queue, &it))
     }
@@ -306,13 +282,14 @@ pub(super) fn unsafe_commands(
             let has_run = action.is_none_or(|it| state.apply(it).is_ok());
             let states = [previous.queue_manager(), state.queue_manager()];
             access.follow(position, states[1], key.as_slice());
+            let emptied = queue_to_empty(command);
             let may_expose = position >= next && key.is_some();
             let is_moved_later =
                 |queue: &QueueName| last_moved.get(queue).is_some_and(|it| **it > position);
             let mut others = tracker
                 .leftovers
                 .iter()
-                .filter(|(it, _)| may_expose && may_concern(statement, it));
+                .filter(|(it, _)| may_expose && Some(*it) != emptied.as_ref());
             let exposure =
                 others.find_map(|(queue, it)| it.exposure(&mut access, position, states, queue));
             if let Some(text) = exposure
@@ -344,6 +321,12 @@ pub(super) fn unsafe_commands(
         let remainder = match remainders.get(&position) {
             // The other members of a new cluster may not answer yet.
             Some((_, Remainder::Elsewhere)) if !is_local(before, &queue) => Remainder::Nothing,
+            // The caller could not ask for other members.
+            Some((_, Remainder::Elsewhere))
+                if state.queue_manager().attributes.uniform_cluster().is_none() =>
+            {
+                Remainder::Nothing
+            }
             Some((_, remainder)) => *remainder,
             None if is_withheld && is_local(state.queue_manager(), &queue) => Remainder::Here,
             None => Remainder::Nothing,

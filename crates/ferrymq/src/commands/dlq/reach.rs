@@ -57,25 +57,27 @@ impl Answers {
     }
 }
 
-/// The queue manager's name, and its uniform cluster with only the other members, if there are any.
-async fn others(connected: &Connected) -> Option<(String, UniformCluster)> {
-    // An older node knows no uniform clusters.
-    let all = connected.client.placement().uniform_clusters().await.ok()?;
+/// The queue manager's name, and its uniform cluster with only the other members, if there are any. It fails on an older node.
+async fn others(connected: &Connected) -> Result<Option<(String, UniformCluster)>, Failure> {
+    let all = connected.client.placement().uniform_clusters().await?;
     let mut name = connected.queue_manager();
     if name.is_empty() && !all.clusters.is_empty() {
-        name = sugar::queue_manager_name(connected).await.ok()?;
+        name = sugar::queue_manager_name(connected).await?;
     }
-    let mut cluster = all
+    let Some(mut cluster) = all
         .clusters
         .into_iter()
-        .find(|it| it.members.contains(&name))?;
+        .find(|it| it.members.contains(&name))
+    else {
+        return Ok(None);
+    };
     cluster.members.retain(|member| *member != name);
-    (!cluster.members.is_empty()).then_some((name, cluster))
+    Ok((!cluster.members.is_empty()).then_some((name, cluster)))
 }
 
 /// In a uniform cluster a message can fail on another member than the one where it was put.
 pub(crate) async fn mention_other_members(invocation: &Invocation, connected: &Connected) {
-    if let Some((name, cluster)) = Box::pin(others(connected)).await {
+    if let Ok(Some((name, cluster))) = Box::pin(others(connected)).await {
         invocation.output.remark(&format!(
             "this covers only {name} of uniform cluster {}; choose another member with -m, or see all in the console",
             cluster.name
@@ -89,7 +91,7 @@ pub(super) async fn mention_remainder(
     connected: &Connected,
     queue: Option<&QueueName>,
 ) {
-    let Some((name, cluster)) = Box::pin(others(connected)).await else {
+    let Ok(Some((name, cluster))) = Box::pin(others(connected)).await else {
         return;
     };
     let mut remaining = format!("not {}", cluster.members.join(", "));
@@ -154,7 +156,10 @@ pub(crate) async fn left_on(
         (ReasonCode::NONE, Some("0")) => {}
         _ => return Ok(Remainder::Here),
     }
-    if let Some((_, cluster)) = Box::pin(others(connected)).await
+    let Ok(found) = Box::pin(others(connected)).await else {
+        return Ok(Remainder::Elsewhere);
+    };
+    if let Some((_, cluster)) = found
         && !cluster
             .own_queues
             .iter()
