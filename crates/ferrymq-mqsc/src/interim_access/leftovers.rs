@@ -141,28 +141,36 @@ impl InterimAccess<'_> {
             self.new_reader_of_leftovers(step, [previous, state], it, targets, true)
                 .is_some()
         });
-        // An end also counts as new when its queue is defined.
-        let mut added = failure_traffic(queue).into_iter().flat_map(|traffic| {
-            let [first, old, new] = [self.before, previous, state].map(|objects| {
-                let ends = traffic.route(objects).ends.into_iter();
-                BTreeSet::from_iter(
-                    ends.map(|it| (it.queue().is_some_and(|it| is_local(objects, it)), it)),
-                )
-            });
-            new.into_iter()
-                .filter(move |it| !(old.contains(it) || first.contains(it)))
-        });
         let own = Place::Queue(queue.clone());
-        let exposes = added.any(|(_, end)| {
-            let mut readers = [state, self.after]
-                .into_iter()
-                .flat_map(|it| self.readers(it, &end));
+        let is_just_defined = |end: &Place| {
             end.queue()
-                .is_none_or(|it| usage(self.after, it) == Some(Usage::Transmission))
-                || readers.any(|it| {
-                    !self.can_read(self.before, &it, Authority::Browse, &own)
-                        && !self.reads_any(&it, Authority::Browse, targets)
-                })
+                .is_some_and(|it| is_local(state, it) && !is_local(previous, it))
+        };
+        let exposes = failure_traffic(queue).iter().any(|traffic| {
+            let [first, old, new] = [self.before, previous, state].map(|it| traffic.route(it).ends);
+            let mut added = new
+                .iter()
+                .filter(|it| !old.contains(it) || is_just_defined(it));
+            added.any(|end| {
+                // A route that the script restores is safe only for its earlier readers.
+                let is_restored =
+                    first.contains(end) && end.queue().is_none_or(|it| is_local(self.before, it));
+                let could_read = |entity: &Entity, place| {
+                    self.can_read(self.before, entity, Authority::Browse, place)
+                };
+                let is_meant = |it: &Entity| {
+                    could_read(it, &own)
+                        || (is_restored && could_read(it, end))
+                        || self.reads_any(it, Authority::Browse, targets)
+                };
+                let leaves = end
+                    .queue()
+                    .is_none_or(|it| usage(self.after, it) == Some(Usage::Transmission));
+                let mut readers = [state, self.after]
+                    .into_iter()
+                    .flat_map(|it| self.readers(it, end));
+                (leaves && !is_restored) || readers.any(|it| !is_meant(&it))
+            })
         });
         if has_new_reader || exposes {
             return Some("they could reach other readers if they fail or expire".to_owned());

@@ -175,6 +175,24 @@ fn regression_only_the_commands_that_would_expose_leftovers_are_withheld() {
 }
 
 #[test]
+fn regression_a_backout_route_is_restored_only_for_its_earlier_readers() {
+    let mut before = base();
+    super::interim_access::run(&mut before, "DEFINE QL(BO);ALTER QL(PAY.EU) BOQNAME(BO)");
+    for (suspend, restore) in [
+        ("DELETE QL(BO)", "DEFINE QL(BO)"),
+        (
+            "ALTER QL(PAY.EU) BOQNAME('')",
+            "ALTER QL(PAY.EU) BOQNAME(BO)",
+        ),
+    ] {
+        for (middle, withheld) in [("+B*", vec![3]), ("PING QMGR", vec![])] {
+            let script = format!("{suspend};!CLEAR QL(PAY.EU);{middle};{restore}");
+            assert_eq!(run(&before, &script, true).withheld, withheld, "{script}");
+        }
+    }
+}
+
+#[test]
 fn whichever_moves_and_purges_fail_no_message_gets_a_reader_that_success_would_have_prevented() {
     let forms = [
         "CLEAR QL($)",

@@ -71,7 +71,7 @@ impl LeftoverGuard {
                     // Such a caller cannot set authority records, and continues as in `runmqsc`.
                     Err(failure)
                         if failure.reason() == Some(ReasonCode::NOT_AUTHORIZED)
-                            && (is_own_failure || remainder != Remainder::Here) => {}
+                            && is_own_failure => {}
                     Err(failure) => return Err(failure),
                 }
             }
