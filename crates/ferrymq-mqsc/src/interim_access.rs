@@ -24,6 +24,7 @@ use crate::export::{Definition, Subject, definitions};
 use crate::partial_plans::TUNING;
 use crate::routes::Place;
 use arrivals::Arrivals;
+pub(crate) use leftovers::is_inhibited;
 use readers::{Outlets, queue_name};
 pub use unpurged::needed_purge;
 

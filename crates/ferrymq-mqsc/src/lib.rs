@@ -100,11 +100,12 @@ pub use replica_display::{ReplicaSummary, display_replicated_status};
 pub use report::{Answer, Report};
 pub use restrictions::Restrictions;
 pub use risks::risks;
-pub use routes::is_local;
+pub use routes::{is_local, moves_to};
 pub use runtime_display::listener_port;
 pub use script::{COMMAND_LENGTH_MAX, FedLine, LINE_LENGTH_MAX, Place, ScriptError, ScriptReader};
 pub use script_failures::{
-    Remainder, RunningScript, ScriptFailures, moves_or_purges, queue_to_empty, sets_partner,
+    OpenedQueue, Remainder, RunningScript, ScriptFailures, UncheckedScript, opened_queues,
+    queue_to_empty, sets_partner,
 };
 pub use script_guard::{
     ScriptGuard, emptied_queue, is_interruption, may_be_move, purged_queue, runs_alone,

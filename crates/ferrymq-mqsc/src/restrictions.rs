@@ -304,20 +304,6 @@ pub(crate) fn object_stays(reason: ReasonCode) -> bool {
     !(UNKNOWN.contains(&reason) || reason == mqrccf::OBJECT_WRONG_TYPE)
 }
 
-/// The queue that a `MOVE`, `CLEAR` or `DELETE PURGE` with a syntax error names.
-pub(crate) fn queue_of_invalid_command(command: &str) -> Option<QueueName> {
-    let clauses = clauses(command);
-    let empties = clauses
-        .iter()
-        .any(|it| matches!(it.keyword.as_str(), "MOVE" | "TOQLOCAL" | "CLEAR" | "PURGE"));
-    QueueName::new(value(
-        clauses
-            .get(1)
-            .filter(|it| empties && it.keyword.starts_with('Q'))?,
-    ))
-    .ok()
-}
-
 /// The current value, if known, of each access attribute to which the clauses give another.
 fn replaced_values(objects: &QueueManager, clauses: &[Clause]) -> Vec<Option<String>> {
     let current = |keyword: &str| {

@@ -10,6 +10,8 @@ use ferrymq_objects::{
 };
 use ferrymq_types::{ChannelName, ObjectName, QueueManagerName, QueueName};
 
+use crate::{Rehearsal, Statement};
+
 /// Where messages can be read.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Place {
@@ -136,14 +138,8 @@ impl Traffic {
 
     fn address(&self, objects: &QueueManager) -> Option<(QueueName, Option<QueueManagerName>)> {
         let policy = |name: &str| {
-            let usage = match QueueName::new(name)
-                .ok()
-                .and_then(|it| objects.queues.get(&it))
-            {
-                Some(Queue::Local(it)) => objects.usage_of(it),
-                Some(_) | None => Usage::Normal,
-            };
-            objects.redelivery_for(name, usage)
+            let usage = QueueName::new(name).ok().and_then(|it| usage(objects, &it));
+            objects.redelivery_for(name, usage.unwrap_or(Usage::Normal))
         };
         let queue = match self {
             Self::ToQueue(name) => name.clone(),
@@ -193,6 +189,26 @@ impl Traffic {
 #[must_use]
 pub fn is_local(objects: &QueueManager, name: &QueueName) -> bool {
     matches!(objects.queues.get(name), Some(Queue::Local(_)))
+}
+
+/// Whether a `MOVE` of the script takes messages to `queue`, by any route.
+pub fn moves_to<'a>(
+    mut state: Rehearsal,
+    script: impl IntoIterator<Item = &'a Statement>,
+    queue: &QueueName,
+) -> bool {
+    script.into_iter().any(|statement| {
+        drop(statement.action().map(|it| state.apply(it)));
+        let objects = state.queue_manager();
+        matches!(statement, Statement::MoveQueue { to, .. } if Route::of(objects, to).places(objects).contains(&Place::Queue(queue.clone())))
+    })
+}
+
+pub(crate) fn usage(objects: &QueueManager, queue: &QueueName) -> Option<Usage> {
+    let Queue::Local(local) = objects.queues.get(queue)? else {
+        return None;
+    };
+    Some(objects.usage_of(local))
 }
 
 /// The transmission queue of a sender or server channel.

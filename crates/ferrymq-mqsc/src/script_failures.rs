@@ -2,9 +2,13 @@
 //! such as the `DEFINE SUB` after a `DELETE SUB` (ADR 31).
 
 mod dependents;
+mod early_access;
+mod emptying;
 mod leftovers;
 mod running_script;
+mod tracker;
 mod trial;
+mod unchecked_script;
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,9 +24,12 @@ use crate::interim_access::reads;
 use crate::restrictions::object_stays;
 use crate::script_guard::not_run;
 use crate::{Answer, InterimAccess, Rehearsal, Restrictions, Statement, parse};
-pub use leftovers::{Remainder, queue_to_empty, sets_partner};
-pub use running_script::{RunningScript, moves_or_purges};
+pub use early_access::{OpenedQueue, opened_queues};
+pub use emptying::queue_to_empty;
+pub use leftovers::{Remainder, sets_partner};
+pub use running_script::RunningScript;
 use trial::Trial;
+pub use unchecked_script::UncheckedScript;
 
 /// The failed commands of a script, and the commands that depend on them, by position.
 #[derive(Debug)]
@@ -216,8 +223,13 @@ impl ScriptFailures {
             });
             found.values_mut().for_each(|it| *it = refusal(it));
             if found.is_empty() {
-                found =
-                    leftovers::unsafe_commands(&self.restrictions, &script, &self.remainders, next);
+                found = leftovers::unsafe_commands(
+                    &self.restrictions,
+                    &self.stopped,
+                    &script,
+                    &self.remainders,
+                    next,
+                );
                 if self.first_for_leftovers.is_none() {
                     self.first_for_leftovers = found.clone().pop_first();
                 }

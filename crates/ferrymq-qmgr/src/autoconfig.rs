@@ -4,6 +4,7 @@ mod channels;
 mod failover;
 mod first_start;
 mod moves;
+mod opened_queues;
 mod progress_file;
 pub(crate) mod runner;
 mod skipped_purges;

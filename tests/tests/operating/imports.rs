@@ -118,7 +118,7 @@ fn regression_a_script_restores_earlier_access_and_withholds_only_grants_on_left
     let home = Home::new();
     let dev = Dev::start(&home);
     let expand = |text: &str| text.replace('@', "SET AUTHREC OBJTYPE(QUEUE) GROUP('g') PROFILE");
-    dev.check(&["mqsc", "-e", &expand("ALTER QMGR AUTHREC(ENABLED);DEFINE QL(A);DEFINE QL(B);DEFINE QL(C);DEFINE QL(EMPTY);@(A) AUTHADD(GET)")], 0);
+    dev.check(&["mqsc", "-e", &expand("ALTER QMGR AUTHREC(ENABLED);DEFINE QL(A);DEFINE QL(B);DEFINE QL(C);DEFINE QL(EMPTY);DEFINE CHANNEL(APP) CHLTYPE(SVRCONN);@(A) AUTHADD(GET)")], 0);
     for command in [
         ["mqsc", "-f"].as_slice(),
         &["config", "import", "--from=ibm"],
@@ -137,8 +137,16 @@ fn regression_a_script_restores_earlier_access_and_withholds_only_grants_on_left
             ),
             ("MOVE QL(B) TOQLOCAL(NONE);@(B) AUTHADD(GET)", 1),
             ("CLEAR QL(B) WRONG;@(B) AUTHADD(GET)", 1),
+            ("CLEAR QLOCL(B);MOVE QL(B) TOQLOCAL(EMPTY)", 1),
+            ("DELETE QL(B);DEFINE QL(B);@(B) AUTHADD(GET)", 1),
+            ("STOP CHANNEL(APP);CLAER QL(A);START CHANNEL(APP)", 0),
+            ("STOP CHANNEL(APP);CLAER QL(A)", 0),
             (
-                "MOVE QL(B) TOQLOCAL(C);CLEAR QL(C) WRONG;@(C) AUTHADD(GET);CLEAR QL(C)",
+                "STOP CHANNEL(APP);CLAER QL(A);START CHANNEL(APP);CLEAR QL(A);START CHANNEL(APP)",
+                1,
+            ),
+            (
+                "DEFINE QALIAS(VIA) TARGET(C) REPLACE;MOVE QL(B) TOQLOCAL(VIA) TYPE(ADD);CLEAR QL(C) WRONG;@(C) AUTHADD(GET);CLEAR QL(C)",
                 1,
             ),
         ] {
@@ -361,4 +369,27 @@ fn regression_an_import_moves_nothing_behind_an_alias_whose_revocation_has_faile
         "{out}"
     );
     assert_has(&out, "kept");
+}
+
+#[test]
+fn regression_the_script_of_a_caller_who_may_not_export_does_not_move_leftovers() {
+    let script = r#"
+        ferrymq init c --nodes 1 --port $port; . c/admin.env
+        ferrymq serve --config c/node1/ferrymq.toml >log 2>&1 &
+        eventually 'grep FMQ9043I log'
+        ferrymq cert client CN=shop,OU=Applications,O=FerryMQ --dir c/certs --out shop
+        ferrymq mqsc -e "DEFINE QLOCAL(Q.A); DEFINE QLOCAL(Q.B); DEFINE QLOCAL(Q.C); DEFINE QLOCAL(Q.D)" \
+            -e "SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('shop') AUTHADD(CONNECT,DSP)" \
+            -e "SET AUTHREC PROFILE('Q.*') OBJTYPE(QUEUE) PRINCIPAL('shop') AUTHADD(ALL)"
+        ferrymq put Q.A kept; ferrymq put Q.C moved
+        refuses() {
+            ferrymq mqsc -e "$2" --channel APP.SVRCONN --cert shop.crt --key shop.key >out && exit 1
+            [ $? = 10 ] && [ $(grep -c FMQ8317E out) = $1 ] || { cat out >&2; exit 1; }
+        }
+        refuses 0 'CLEAR QLOCL(Q.B); ALTER QLOCAL(Q.B) GET(ENABLED)'
+        refuses 0 'CLEAR QLOCL(Q.A); ALTER QLOCAL(Q.A) MAXDEPTH(9); MOVE QLOCAL(Q.C) TOQLOCAL(Q.D)'
+        refuses 2 'CLEAR QLOCL(Q.A); MOVE QLOCAL(Q.A) TOQLOCAL(Q.B); DELETE QLOCAL(Q.C); DISPLAY QLOCAL(Q.A)'
+        ferrymq get Q.D; ferrymq get Q.A
+    "#;
+    assert_has(&shell::run(&Home::new(), script), "kept");
 }

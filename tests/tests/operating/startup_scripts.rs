@@ -348,3 +348,42 @@ fn regression_a_new_queue_manager_may_restrict_a_server_channel_in_a_later_stage
         "USERSRC(NOACCESS)",
     );
 }
+
+#[test]
+fn regression_a_queue_that_is_opened_before_it_is_emptied_is_not_served_with_its_messages() {
+    let script = r#"
+        sed -i 's/, strict = true//' node.toml
+        echo "ALTER QMGR AUTHREC(ENABLED); DEFINE QLOCAL('a-1'); DEFINE QLOCAL(B) MAXDEPTH(1); DEFINE QLOCAL(C)" >start.mqsc; serve
+        seq 3 | ferrymq put a-1 --lines --persistent
+        ferrymq put C later --persistent
+        grant="SET AUTHREC PROFILE('a-1') OBJTYPE(QUEUE) GROUP('newcomers') AUTHADD(GET)"
+        move="MOVE QLOCAL('a-1') TOQLOCAL(B); CLEAR QLOCAL('a-1')"
+        restart() { stop; printf '%s\n' "$@" >start.mqsc; serve; }
+        has() { ferrymq mqsc -e "DISPLAY QLOCAL('$1') CURDEPTH" | grep "CURDEPTH($2)"; }
+        grants() { [ $(ferrymq config export | grep -A2 newcomers | grep -c 'AUTHADD(GET)') = $1 ]; }
+
+        for doomed in "CLEAR QLOCL('a-1')" "DELETE QLOCAL('a-1'); DEFINE QLOCAL('a-1'); $grant"; do
+            restart "$grant" "$doomed"
+            grep 'cannot empty a-1' log; grants 0
+        done
+        for rest in "$move" "$move" 'PING QMGR'; do
+            restart "$grant" "$rest" && exit 1
+            grep 'left messages on a-1 while GROUP(newcomers) has GET' log
+        done
+        cp -a data failed
+
+        restart 'ALTER QLOCAL(B) MAXDEPTH(3)' "$grant" "$move" "MOVE QLOCAL(C) TOQLOCAL('a-1')"
+        has B 3; has a-1 1; grants 1
+        restart "${grant/a-1/B}" 'CLEAR QLOCAL(B)'
+        has B 0; grants 2
+
+        stop; rm -r data; mv failed data
+        rm data/autoconfig-unfinished.QM1.json
+        restart "${grant/ADD/RMV}" "$move"
+        grants 0; has a-1 2
+    "#;
+    assert_has(
+        &shell::run(&Home::new(), &format!("{NODE}{script}")),
+        "CURDEPTH(2)",
+    );
+}

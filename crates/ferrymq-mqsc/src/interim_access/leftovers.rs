@@ -4,15 +4,17 @@
 
 use std::collections::BTreeSet;
 
-use ferrymq_authority::{EVERYBODY, REST_PROFILE};
+use ferrymq_authority::REST_PROFILE;
 use ferrymq_objects::{
-    Authority, AuthorityObject, DefinitionKey, Entity, ObjectClass, Queue, QueueManager, Usage,
+    AttributeValue, Authority, AuthorityObject, DefinitionKey, Entity, ObjectClass,
+    QUEUE_MANAGER_PROFILE, QueueManager, Usage,
 };
 use ferrymq_types::{ChannelName, QueueName};
 
-use super::{InterimAccess, describe, describe_gain};
+use super::readers::{entities, queue_name};
+use super::{InterimAccess, allowed, describe, describe_gain};
 use crate::admission::{Admission, serves_applications};
-use crate::routes::{Place, Traffic, is_local, sent_queue};
+use crate::routes::{Place, Traffic, is_local, sent_queue, usage};
 
 impl InterimAccess<'_> {
     /// A dynamic queue is in no state, so [`Self::follow`] does not compare its authorities.
@@ -52,10 +54,7 @@ impl InterimAccess<'_> {
                     && !self.can_read(previous, entity, earlier, &place)
                     && !self.reads_any(entity, *right, targets)
                 {
-                    return Some(format!(
-                        "this one would lead to an unsafe state: {}",
-                        describe_gain(&subject, gain)
-                    ));
+                    return Some(describe_gain(&subject, gain));
                 }
             }
         }
@@ -63,17 +62,93 @@ impl InterimAccess<'_> {
             let DefinitionKey::Object(ObjectClass::Channel, name) = key else {
                 return None;
             };
-            let channel = ChannelName::new(name)
-                .ok()
-                .filter(|it| sent_queue(state, it).as_ref() == Some(queue))?;
-            let meant = targets
-                .iter()
-                .filter_map(Place::queue)
-                .map(|it| (self.after, it));
-            let mut known = meant.chain([(self.before, queue), (previous, queue)]);
-            (!known.any(|(other, queue)| self.has_partner(other, queue, state, &channel)))
-                .then(|| format!("channel {channel} could send them to another partner"))
+            self.has_new_partner(
+                [previous, state],
+                &ChannelName::new(name).ok()?,
+                queue,
+                targets,
+            )
+            .then(|| format!("channel {name} could send them to another partner"))
         })
+    }
+
+    pub(crate) fn has_new_partner(
+        &self,
+        [previous, state]: [&QueueManager; 2],
+        channel: &ChannelName,
+        queue: &QueueName,
+        targets: &BTreeSet<Place>,
+    ) -> bool {
+        let meant = targets
+            .iter()
+            .filter_map(Place::queue)
+            .map(|it| (self.after, it));
+        let mut known = meant.chain([(self.before, queue), (previous, queue)]);
+        sent_queue(state, channel).as_ref() == Some(queue)
+            && !known.any(|(other, queue)| self.has_partner(other, queue, state, channel))
+    }
+
+    /// Describes a reader of `queue` who could not read the messages on their `origin`.
+    pub(crate) fn new_reader_after_move(
+        &self,
+        state: &QueueManager,
+        [origin, queue]: [&QueueName; 2],
+        targets: &BTreeSet<Place>,
+    ) -> Option<String> {
+        let [first, place] = [origin, queue].map(|it| Place::Queue(it.clone()));
+        let reader = self.readers(state, &place).into_iter().find(|it| {
+            !(self.can_read(self.before, it, Authority::Browse, &first)
+                || self.reads_any(it, Authority::Browse, targets))
+        })?;
+        Some(format!(
+            "{}({}) can read those from {origin}",
+            reader.type_word(),
+            reader.name()
+        ))
+    }
+
+    /// Whether `queue` has a reader who was not meant to get its messages.
+    pub(crate) fn has_other_reader(
+        &self,
+        state: &QueueManager,
+        queue: &QueueName,
+        targets: &BTreeSet<Place>,
+    ) -> bool {
+        // A later command may restore an earlier authority.
+        let mut readers = [self.before, state]
+            .into_iter()
+            .flat_map(|it| self.readers(it, &Place::Queue(queue.clone())));
+        readers.any(|it| !self.reads_any(&it, Authority::Browse, targets))
+    }
+
+    /// Whether more applications can connect, or read `queue`, even if they could before the script.
+    pub(crate) fn widens_access(
+        &self,
+        [previous, state]: [&QueueManager; 2],
+        queue: &QueueName,
+    ) -> bool {
+        let (rest, place) = (
+            ChannelName::new(REST_PROFILE).ok(),
+            Place::Queue(queue.clone()),
+        );
+        let own = (
+            AuthorityObject::QueueManager,
+            QUEUE_MANAGER_PROFILE.to_owned(),
+        );
+        let connects = |objects: &QueueManager, entity: &Entity| {
+            allowed(objects, entity, &own).contains(&Authority::Connect)
+        };
+        state
+            .channels
+            .keys()
+            .chain(&rest)
+            .any(|it| admits_more([previous, state], it))
+            || entities(state)
+                .iter()
+                .any(|it| connects(state, it) && !connects(previous, it))
+            || !self
+                .readers(state, &place)
+                .is_subset(&self.readers(previous, &place))
     }
 
     /// Describes a new way to connect, if `queue` has a reader who was not meant to get its messages.
@@ -90,10 +165,7 @@ impl InterimAccess<'_> {
                 .than_before
                 .0
                 .contains_key(&format!("channel {name}"))
-                && serves_applications(state, name)
-                && Admission::of(state, name).is_some_and(|now| {
-                    !Admission::of(previous, name).is_some_and(|it| now.is_within(&it))
-                })
+                && admits_more([previous, state], name)
         };
         let mut gains = self.objects.than_before.since(step);
         if !(state.channels.keys().chain(&rest).any(is_opened)
@@ -101,13 +173,7 @@ impl InterimAccess<'_> {
         {
             return None;
         }
-        let place = Place::Queue(queue.clone());
-        // A later command may restore an earlier authority.
-        let mut readers = [self.before, state]
-            .into_iter()
-            .flat_map(|it| self.readers(it, &place));
-        readers
-            .any(|it| !self.reads_any(&it, Authority::Browse, targets))
+        self.has_other_reader(state, queue, targets)
             .then(|| "more applications could connect and read them".to_owned())
     }
 
@@ -175,23 +241,25 @@ impl InterimAccess<'_> {
         if has_new_reader || exposes {
             return Some("they could reach other readers if they fail or expire".to_owned());
         }
-        let mut rules = state
-            .dead_letter_rules
-            .iter()
-            .filter(|_| usage(state, queue) == Some(Usage::DeadLetter));
-        let (name, _) =
-            rules.find(|(name, it)| previous.dead_letter_rules.get(*name) != Some(it))?;
+        let is_served = |objects: &QueueManager| {
+            let service = objects
+                .queues
+                .get(queue)
+                .and_then(|it| it.setting("DLQSVC"));
+            match usage(objects, queue) {
+                Some(Usage::Backout) => service.is_some_and(|it| it.as_str() == Some("YES")),
+                other => other == Some(Usage::DeadLetter),
+            }
+        };
+        let mut rules = state.dead_letter_rules.iter().filter(|_| is_served(state));
+        let (name, _) = rules.find(|(name, it)| {
+            !is_served(previous) || previous.dead_letter_rules.get(*name) != Some(it)
+        })?;
         Some(format!("dead-letter rule {name} could send them on"))
     }
 
     fn readers(&self, objects: &QueueManager, place: &Place) -> BTreeSet<Entity> {
-        let mut all = BTreeSet::from_iter(
-            objects
-                .authorities
-                .values()
-                .flat_map(|it| it.keys().cloned()),
-        );
-        all.insert(Entity::Group(EVERYBODY.to_owned()));
+        let mut all = entities(objects);
         all.retain(|it| self.can_read(objects, it, Authority::Browse, place));
         all
     }
@@ -203,11 +271,34 @@ impl InterimAccess<'_> {
     }
 }
 
-fn usage(objects: &QueueManager, queue: &QueueName) -> Option<Usage> {
-    let Queue::Local(local) = objects.queues.get(queue)? else {
-        return None;
-    };
-    Some(objects.usage_of(local))
+/// Whether an attribute of the object `key` keeps applications from reading `queue` through it. `None` if it is no way to that queue.
+pub(crate) fn is_inhibited(
+    objects: &QueueManager,
+    key: &DefinitionKey,
+    queue: &QueueName,
+) -> Option<bool> {
+    if let DefinitionKey::Object(ObjectClass::Channel, name) = key {
+        let name = ChannelName::new(name)
+            .ok()
+            .filter(|it| serves_applications(objects, it))?;
+        let channel = objects.channels.get(&name)?;
+        return Some(
+            ["MAXINST", "MAXINSTC"]
+                .iter()
+                .any(|it| channel.setting(it) == Some(AttributeValue::Number(0))),
+        );
+    }
+    let name = queue_name(key).filter(|it| {
+        Place::read_through(objects, it).is_some_and(|it| it.queue() == Some(queue))
+    })?;
+    Some(objects.queues.get(&name)?.setting("GET")?.as_str()? == "DISABLED")
+}
+
+fn admits_more([previous, state]: [&QueueManager; 2], channel: &ChannelName) -> bool {
+    serves_applications(state, channel)
+        && Admission::of(state, channel).is_some_and(|now| {
+            !Admission::of(previous, channel).is_some_and(|it| now.is_within(&it))
+        })
 }
 
 fn failure_traffic(queue: &QueueName) -> [Traffic; 4] {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_authority::{ObjectName, records_decide};
+use ferrymq_authority::{EVERYBODY, ObjectName, records_decide};
 use ferrymq_objects::{
     Authority, AuthorityObject, DefinitionKey, Entity, ObjectClass, Queue, QueueManager,
 };
@@ -138,6 +138,16 @@ impl InterimAccess<'_> {
         };
         !(had_place && origins.into_iter().flatten().all(had_origin))
     }
+}
+
+/// The users and groups that have a record, and the group of all users.
+pub(super) fn entities(objects: &QueueManager) -> BTreeSet<Entity> {
+    let recorded = BTreeSet::from_iter(objects.authorities.values().flat_map(|it| it.keys()));
+    recorded
+        .into_iter()
+        .cloned()
+        .chain([Entity::Group(EVERYBODY.to_owned())])
+        .collect()
 }
 
 /// What an authority to read `object` reaches.

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use ferrymq_authority::EVERYBODY;
-use ferrymq_objects::{Authority, DeleteKind, Entity, ObjectKind, Queue, QueueManager};
+use ferrymq_objects::{Authority, DeleteKind, ObjectKind, Queue, QueueManager};
 use ferrymq_types::QueueName;
 
+use super::readers::entities;
 use super::{InterimAccess, opens_anything};
 use crate::routes::{Place, Route, is_local, sent_queue};
 use crate::{Rehearsal, Statement, purged_queue};
@@ -193,12 +193,7 @@ fn check_readers(
             .than_before
             .since(0)
             .any(|(_, gain, _)| matches!(gain, Some((_, Authority::Connect))));
-    let everybody = Entity::Group(EVERYBODY.to_owned());
-    let records = allowed
-        .authorities
-        .values()
-        .chain(state.authorities.values());
-    let entities = BTreeSet::from_iter(records.flat_map(|it| it.keys()).chain([&everybody]));
+    let entities = BTreeSet::from_iter([allowed, state].into_iter().flat_map(entities));
     let opened = kept.find(|backlog| {
         let [origin, place] = [&backlog.origin, &backlog.queue].map(|it| Place::Queue(it.clone()));
         let is_new = |entity, right| {

@@ -1,14 +1,15 @@
 //! Guards a script that runs command by command, and whose end may not be known yet.
 //!
-//! As in `runmqsc`, it continues after any failure, until a `MOVE` or purge leaves messages. From then on, [`ScriptFailures`] applies.
+//! As in `runmqsc`, it continues after any failure, until a `MOVE`, `CLEAR` or `DELETE` leaves messages. From then on, [`ScriptFailures`] applies.
 
 use std::collections::BTreeSet;
 
-use ferrymq_objects::QueueManager;
-use ferrymq_types::ReasonCode;
+use ferrymq_objects::{Action, QueueManager};
+use ferrymq_types::{ChannelName, ReasonCode};
 
-use super::{Remainder, ScriptFailures, queue_to_empty};
-use crate::{Answer, Rehearsal, Restrictions, Statement, parse};
+use super::emptying::{Method, emptying};
+use super::{Remainder, ScriptFailures};
+use crate::{Answer, Rehearsal, Restrictions, is_local, parse};
 
 /// Created once a command has left messages.
 #[derive(Debug)]
@@ -21,22 +22,12 @@ pub struct RunningScript {
     next: usize,
 }
 
-/// Whether a command is a `MOVE`, `CLEAR` or `DELETE PURGE`. It may have a syntax error.
-#[must_use]
-pub fn moves_or_purges(command: &str) -> bool {
-    queue_to_empty(command).is_some()
-        && !matches!(parse(command), Ok(Statement::Delete { purge: false, .. }))
-}
-
 impl RunningScript {
-    /// Takes the definitions after the `earlier` commands.
+    /// Takes the definitions after the `earlier` commands, and the channels that were `stopped` before the script.
     #[must_use]
-    pub fn new(before: &QueueManager, earlier: &[String]) -> Self {
+    pub fn new(before: &QueueManager, earlier: &[String], stopped: BTreeSet<ChannelName>) -> Self {
         Self {
-            failures: ScriptFailures::new(
-                Restrictions::after(before, &[], earlier),
-                BTreeSet::new(),
-            ),
+            failures: ScriptFailures::new(Restrictions::after(before, &[], earlier), stopped),
             reached: Rehearsal::of(before),
             results: Vec::new(),
             next: 0,
@@ -78,7 +69,30 @@ impl RunningScript {
             script.note_remainder(position, &command, remainder);
         }
         self.next = script.next;
-        script.update(self.next);
-        script.withheld.get(&self.next).cloned()
+        if self.may_refuse_next() {
+            self.failures.update(self.next);
+        }
+        self.failures.withheld.get(&self.next).cloned()
+    }
+
+    /// An update rehearses the whole script. A repeated script with `DELETE`, `DEFINE` and grants would otherwise need one for each queue with messages.
+    fn may_refuse_next(&self) -> bool {
+        let script = &self.failures.restrictions;
+        let Some(command) = script.commands().get(self.next) else {
+            return false;
+        };
+        if let Some((queue, Method::Delete)) = emptying(command) {
+            return !is_local(script.intended(), &queue);
+        }
+        let Some(action) = parse(command).ok().and_then(|it| it.action()) else {
+            return true;
+        };
+        let (sets_record, mut state) = (
+            matches!(action, Action::ChangeAuthorities { .. }),
+            self.reached.clone(),
+        );
+        state.apply(action).is_ok()
+            && !(sets_record
+                && state.queue_manager().authorities == self.reached.queue_manager().authorities)
     }
 }

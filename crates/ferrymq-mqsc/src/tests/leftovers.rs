@@ -9,8 +9,8 @@ use proptest::test_runner::{RngAlgorithm, TestRng};
 use super::interim_access::reachable;
 use super::unpurged::{base, filled};
 use crate::{
-    Rehearsal, Remainder, Restrictions, ScriptFailures, Statement, parse, purged_queue,
-    queue_to_empty,
+    Rehearsal, Remainder, Restrictions, RunningScript, ScriptFailures, Statement, opened_queues,
+    parse, purged_queue, queue_to_empty,
 };
 
 /// `!` fails, `~` moves only some messages, and `-` is withheld. `+Q` lets Eve get from `Q`.
@@ -38,10 +38,15 @@ ALTER QL(PAY.EU) BOQNAME(EMPTY);ALTER QMGR DEADQ(OPEN);!CLEAR QL(PAY.EU);-ALTER 
 !CLEAR QL(PAY.EU);-MOVE QL(OWN) TOQLOCAL(PAY.EU);-DEFINE CHANNEL(B) CHLTYPE(SVRCONN);-MOVE QL(PAY.EU) TOQLOCAL(EMPTY)
 !CLEAR QL(PAY.EU);-ALTER QL(PAY.EU) BOQNAME(OPEN);-ALTER QMGR DEADQ(OPEN);ALTER QL(PAY.EU) BOQNAME(EMPTY)
 !CLEAR QL(OWN);ALTER QL(OWN) BOQNAME(OPEN);DEFINE DLQRULE(R) SEQ(1) DLQACT(RETRY)
+DEFINE DLQRULE(R) SEQ(1) DLQACT(RETRY);!CLEAR QL(OWN);-ALTER QL(OWN) USAGE(BACKOUT) DLQSVC(YES)
 ALTER QMGR DEADQ(OWN);!CLEAR QL(OWN);-DEFINE DLQRULE(R) SEQ(1) DLQACT(RETRY)
 SET AUTHREC PROFILE(PAY.EU) # AUTHADD(BROWSE);!CLEAR QL(PAY.EU);-+PAY.EU
 SET AUTHREC PROFILE(PAY.EU) # AUTHADD(BROWSE);DELETE QL(PAY.EU);+PAY.EU
-CLEAR QLOCL(PAY.EU);-+PAY.EU
+CLEAR QLOCL(PAY.EU);-+PAY.EU;-MOVE QL(PAY.EU) TOQLOCAL(OPEN);-ALTER QL(PAY.EU) BOQNAME(OPEN)
+MOVE QL(OWN) TOQLOCL(EMPTY);DELETE QL(OWN);-DEFINE CHANNEL(B) CHLTYPE(SVRCONN);MOVE QL(OWN) TOQLOCAL(OPEN)
+STOP CHANNEL(OUT);ALTER CHANNEL(OUT) CHLTYPE(SDR) CONNAME('b');DELETE QL(X);DEFINE QL(X) USAGE(XMITQ);-START CHANNEL(OUT)
+STOP CHANNEL(OUT);ALTER CHANNEL(OUT) CHLTYPE(SDR) CONNAME('a');+X;DELETE QL(X);START CHANNEL(OUT)
+DELETE AUTHREC PROFILE(OWN) #;DEFINE CHANNEL(B) CHLTYPE(SVRCONN);!CLEAR QL(OWN);-+OWN
 DELETE QL(PAY.EU);DEFINE QL(PAY.EU);-+PAY.EU
 DELETE QL(OWN);DEFINE CHANNEL(B) CHLTYPE(SVRCONN);MOVE QL(OWN) TOQLOCAL(OPEN)
 !DELETE QL(OWN) PURGE;-DEFINE CHANNEL(B) CHLTYPE(SVRCONN);-SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('eve') AUTHADD(CONNECT)
@@ -52,10 +57,19 @@ STOP CHANNEL(OUT);!CLEAR QL(X);-ALTER CHANNEL(OUT) CHLTYPE(SDR) CONNAME('b');-MO
 STOP CHANNEL(OUT);ALTER CHANNEL(OUT) CHLTYPE(SDR) CONNAME('b');!CLEAR QL(X);-START CHANNEL(OUT)
 STOP CHANNEL(OUT);!CLEAR QL(X);ALTER CHANNEL(OUT) CHLTYPE(SDR) HBINT(1);START CHANNEL(OUT)";
 
+#[derive(Clone, Copy)]
+enum Guard {
+    None,
+    Whole,
+    Running,
+}
+
 #[derive(Default)]
 struct Outcome {
     /// Who could read the messages from each filled queue at some step.
     readers: BTreeSet<(String, QueueName)>,
+    /// Who can at the end, with the queue that has the message.
+    last_readers: BTreeSet<((String, QueueName), QueueName)>,
     withheld: Vec<usize>,
     has_failure: bool,
 }
@@ -102,8 +116,8 @@ fn perform(
     Ok(())
 }
 
-fn run(before: &Rehearsal, script: &str, is_guarded: bool) -> Outcome {
-    let commands = Vec::from_iter(script.split(';').map(|it| {
+fn commands(script: &str) -> Vec<String> {
+    Vec::from_iter(script.split(';').map(|it| {
         let it = it.trim_start_matches(['!', '~', '-']);
         let grant = it
             .strip_prefix('+')
@@ -112,11 +126,17 @@ fn run(before: &Rehearsal, script: &str, is_guarded: bool) -> Outcome {
             .as_deref()
             .unwrap_or(it)
             .replace('#', "OBJTYPE(QUEUE) PRINCIPAL('eve')")
-    }));
+    }))
+}
+
+fn run(before: &Rehearsal, script: &str, guard: Guard) -> Outcome {
+    let commands = commands(script);
+    let stopped = BTreeSet::from(["STOPPED".parse().unwrap()]);
     let mut failures = ScriptFailures::new(
         Restrictions::new(before.queue_manager(), &commands),
-        [].into(),
+        stopped.clone(),
     );
+    let mut running = RunningScript::new(before.queue_manager(), &[], stopped);
     let (mut state, mut messages) = (
         before.clone(),
         filled().into_iter().map(|it| (it.clone(), it)).collect(),
@@ -126,34 +146,44 @@ fn run(before: &Rehearsal, script: &str, is_guarded: bool) -> Outcome {
         ..Outcome::default()
     };
     for (position, (command, marked)) in commands.iter().zip(script.split(';')).enumerate() {
-        if is_guarded {
-            failures.update(position);
-            if failures.withheld().contains_key(&position) {
-                outcome.withheld.push(position);
-                continue;
+        let remainder = |messages: &Messages| match queue_to_empty(command) {
+            Some(it) if has_messages(messages, it.as_str()) => Remainder::Here,
+            _ => Remainder::Nothing,
+        };
+        let is_withheld = match guard {
+            Guard::None => false,
+            Guard::Whole => {
+                failures.update(position);
+                failures.withheld().contains_key(&position)
             }
+            Guard::Running => running.refusal(&commands[position..]).is_some(),
+        };
+        if is_withheld {
+            outcome.withheld.push(position);
+            running.note(command, ReasonCode::OBJECT_IN_USE, remainder(&messages));
+            continue;
         }
-        if let Err(reason) = perform(&mut state, &mut messages, command, marked) {
+        let result = perform(&mut state, &mut messages, command, marked);
+        if let Err(reason) = result {
             failures.note(state.queue_manager(), position, reason);
             outcome.has_failure = true;
         }
-        let has_left =
-            queue_to_empty(command).is_some_and(|it| has_messages(&messages, it.as_str()));
-        failures.note_remainder(
-            position,
+        failures.note_remainder(position, command, remainder(&messages));
+        running.note(
             command,
-            if has_left {
-                Remainder::Here
-            } else {
-                Remainder::Nothing
-            },
+            result.err().unwrap_or(ReasonCode::NONE),
+            remainder(&messages),
         );
+        outcome.last_readers.clear();
         for (reader, queue) in reachable(state.queue_manager()) {
             let read = messages.iter().filter(|(_, it)| *it == queue);
             outcome
-                .readers
-                .extend(read.map(|(origin, _)| (reader.clone(), origin.clone())));
+                .last_readers
+                .extend(read.map(|(origin, _)| ((reader.clone(), origin.clone()), queue.clone())));
         }
+        outcome
+            .readers
+            .extend(outcome.last_readers.iter().map(|(it, _)| it.clone()));
     }
     outcome
 }
@@ -167,7 +197,7 @@ fn regression_only_the_commands_that_would_expose_leftovers_are_withheld() {
             .enumerate()
             .filter(|(_, it)| it.starts_with('-'));
         assert_eq!(
-            run(&before, script, true).withheld,
+            run(&before, script, Guard::Whole).withheld,
             Vec::from_iter(marked.map(|(it, _)| it)),
             "{script}"
         );
@@ -187,7 +217,11 @@ fn regression_a_backout_route_is_restored_only_for_its_earlier_readers() {
     ] {
         for (middle, withheld) in [("+B*", vec![3]), ("PING QMGR", vec![])] {
             let script = format!("{suspend};!CLEAR QL(PAY.EU);{middle};{restore}");
-            assert_eq!(run(&before, &script, true).withheld, withheld, "{script}");
+            assert_eq!(
+                run(&before, &script, Guard::Whole).withheld,
+                withheld,
+                "{script}"
+            );
         }
     }
 }
@@ -209,6 +243,7 @@ fn whichever_moves_and_purges_fail_no_message_gets_a_reader_that_success_would_h
     let (before, queues) = (base(), ["PAY.EU", "OWN", "OPEN", "EMPTY"]);
     let mut random = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
     let (mut below, mut prevented) = (|limit: usize| random.next_u32() as usize % limit, 0);
+    let mut early = 0;
     for _ in 0..400 {
         let parts = [(); 4].map(|()| {
             let [form, first, step] = [forms.len(), 4, 3].map(&mut below);
@@ -217,7 +252,7 @@ fn whichever_moves_and_purges_fail_no_message_gets_a_reader_that_success_would_h
                 .replace('@', queues[(first + step + 1) % 4])
         });
         let script = parts.join(";");
-        let intended = run(&before, &script, false);
+        let intended = run(&before, &script, Guard::None);
         // A second MOVE from a queue is meant for its leftovers. Two changes of the alias would be one plan.
         let mut single = queues
             .iter()
@@ -233,17 +268,168 @@ fn whichever_moves_and_purges_fail_no_message_gets_a_reader_that_success_would_h
             )
         });
         let marked = Vec::from_iter(marked).join(";");
-        let guarded = run(&before, &marked, true);
+        let guarded = run(&before, &marked, Guard::Whole);
         assert!(
             guarded.readers.is_subset(&intended.readers),
             "{marked} {:?}",
             guarded.withheld
         );
+        assert!(
+            run(&before, &marked, Guard::Running)
+                .readers
+                .is_subset(&intended.readers),
+            "{marked}"
+        );
+        // A single copy serves only in the last state, and only if its opened queues are empty.
+        let opened = opened_queues(
+            before.queue_manager(),
+            &commands(&script),
+            filled(),
+            Remainder::Here,
+            |_| false,
+        );
+        let mut allowed = reachable(before.queue_manager());
+        allowed.extend(intended.last_readers.into_iter().map(|(it, _)| it));
+        for (_, queue) in guarded
+            .last_readers
+            .iter()
+            .filter(|(it, _)| !allowed.contains(it))
+        {
+            assert!(opened.contains_key(queue), "{queue}: {marked}");
+            early += 1;
+        }
         prevented += usize::from(
-            !run(&before, &marked, false)
+            !run(&before, &marked, Guard::None)
                 .readers
                 .is_subset(&intended.readers),
         );
     }
-    assert!(prevented > 10, "{prevented}");
+    assert!(prevented > 10 && early > 5, "{prevented} {early}");
+}
+
+#[test]
+fn regression_suspended_access_is_not_resumed_for_a_reader_who_was_added_meanwhile() {
+    let mut before = base();
+    let connect = "SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('eve') AUTHADD(CONNECT)";
+    super::interim_access::run(&mut before, connect);
+    for (suspend, resume) in [
+        ("STOP CHANNEL(A)", "START CHANNEL(A)"),
+        (
+            "ALTER QL(PAY.EU) GET(DISABLED);ALTER QL(OPEN) GET(DISABLED)",
+            "ALTER QL($) GET(ENABLED)",
+        ),
+        (
+            "ALTER CHANNEL(A) CHLTYPE(SVRCONN) MAXINST(0)",
+            "ALTER CHANNEL(A) CHLTYPE(SVRCONN) MAXINST(9)",
+        ),
+        ("DELETE CHANNEL(A)", "DEFINE CHANNEL(A) CHLTYPE(SVRCONN)"),
+        (
+            "SET CHLAUTH(A) TYPE(ADDRESSMAP) ADDRESS('*') USERSRC(NOACCESS)",
+            "SET CHLAUTH(A) TYPE(ADDRESSMAP) ACTION(REMOVEALL)",
+        ),
+        ("DELETE AUTHREC OBJTYPE(QMGR) PRINCIPAL('eve')", connect),
+    ] {
+        for (middle, queue, is_withheld) in [
+            ("+$;!CLEAR QL($)", "PAY.EU", true),
+            ("+IN;~MOVE QL($) TOQLOCAL(EMPTY)", "PAY.EU", true),
+            ("+$;DELETE QL($)", "PAY.EU", true),
+            (
+                "MOVE QL(PAY.EU) TOQLOCAL($);!MOVE QL($) TOQLOCAL(EMPTY)",
+                "OPEN",
+                true,
+            ),
+            ("+$;CLEAR QL($)", "PAY.EU", false),
+            ("!CLEAR QL($);!CLEAR QL(OWN)", "PAY.EU", false),
+            ("+$;~MOVE QL($) TOQLOCAL(OPEN)", "PAY.EU", false),
+            (
+                "+$;!CLEAR QL($);DELETE AUTHREC PROFILE($) #",
+                "PAY.EU",
+                false,
+            ),
+        ] {
+            let script = format!("{suspend};{middle};{resume}").replace('$', queue);
+            let last = script.matches(';').count();
+            assert_eq!(
+                run(&before, &script, Guard::Whole).withheld,
+                is_withheld.then_some(last).as_slice(),
+                "{script}"
+            );
+        }
+    }
+}
+
+#[test]
+fn regression_a_repeated_script_does_not_resume_the_access_that_it_has_withheld() {
+    let mut before = base();
+    super::interim_access::run(
+        &mut before,
+        "DEFINE CHANNEL(STOPPED) CHLTYPE(SVRCONN);ALTER QL(OWN) GET(DISABLED)",
+    );
+    for (first, withheld) in [
+        ("!CLEAR QL(OWN)", vec![2, 3]),
+        ("!MOVE QL(OWN) TOQLOCAL(OPEN)", vec![]),
+    ] {
+        let script = format!("+OWN;{first};START CHANNEL(STOPPED);ALTER QL(OWN) GET(ENABLED)");
+        assert_eq!(
+            run(&before, &script, Guard::Whole).withheld,
+            withheld,
+            "{script}"
+        );
+    }
+}
+
+#[test]
+fn a_queue_counts_as_opened_only_if_its_leftovers_would_have_unintended_readers() {
+    for (script, expected) in [
+        (
+            "+PAY.EU;MOVE QL(PAY.EU) TOQLOCAL(EMPTY);DELETE QL(PAY.EU);DEFINE QL(PAY.EU);MOVE QL(EMPTY) TOQLOCAL(PAY.EU);+PAY.EU",
+            "",
+        ),
+        (
+            "+PAY.EU;DELETE QL(PAY.EU);DELETE AUTHREC PROFILE(PAY.EU) #",
+            "",
+        ),
+        (
+            "DEFINE QL(T) BOQNAME(OPEN);MOVE QL(PAY.EU) TOQLOCAL(T);MOVE QL(T) TOQLOCAL(EMPTY)",
+            "T",
+        ),
+        (
+            "+PAY.EU;MOVE QL(PAY.EU) TOQLOCAL(EMPTY);DELETE QL(PAY.EU) PURGE",
+            "PAY.EU",
+        ),
+        ("ALTER QL(PAY.EU) BOQNAME(OPEN);CLEAR QL(PAY.EU)", "PAY.EU"),
+        (
+            "DEFINE CHANNEL(B) CHLTYPE(SVRCONN);CLEAR QL(OWN);CLEAR QL(X)",
+            "OWN",
+        ),
+        (
+            "+PAY.EU;MOVE QL(PAY.EU) TOQLOCAL(EMPTY);CLEAR QL(PAY.EU);+EMPTY",
+            "",
+        ),
+        (
+            "+PAY.EU;CLEAR QL(PAY.EU);DELETE AUTHREC PROFILE(PAY.EU) #",
+            "",
+        ),
+        (
+            "+EMPTY;CLEAR QL(EMPTY);+OWN;CLEAR QL(OWN);CLEAR QL(PAY.EU);+PAY.EU",
+            "",
+        ),
+        (
+            "DEFINE QL(T);+T;MOVE QL(OWN) TOQLOCAL(T);DELETE QL(OWN);DEFINE QL(OWN);+OWN;MOVE QL(T) TOQLOCAL(OWN);DELETE QL(T)",
+            "",
+        ),
+    ] {
+        let opened = opened_queues(
+            base().queue_manager(),
+            &commands(script),
+            filled(),
+            Remainder::Here,
+            |_| false,
+        );
+        assert_eq!(
+            String::from_iter(opened.keys().map(QueueName::as_str)),
+            expected,
+            "{script}"
+        );
+    }
 }

@@ -208,6 +208,23 @@ fn queues_of_moves(objects: &QueueManager, commands: &[String]) -> Option<BTreeS
     Some(found)
 }
 
+/// Those of the `named` queues that may have messages.
+pub(super) async fn filled_queues(
+    objects: &QueueManager,
+    local: Option<&LocalQueueManager>,
+    named: BTreeSet<QueueName>,
+) -> BTreeSet<QueueName> {
+    let mut filled = BTreeSet::new();
+    for queue in named {
+        let may_be_dynamic = local.is_some() && !objects.queues.contains_key(&queue);
+        if (is_local(objects, &queue) || may_be_dynamic) && !is_drained(local, queue.as_str()).await
+        {
+            filled.insert(queue);
+        }
+    }
+    filled
+}
+
 /// Whether a queue is known to be empty or gone.
 pub(super) async fn is_drained(local: Option<&LocalQueueManager>, queue: &str) -> bool {
     let (Some(local), Ok(queue)) = (local, QueueName::new(queue)) else {

@@ -17,6 +17,7 @@ use xxhash_rust::xxh3::Xxh3;
 use super::channels;
 use super::failover::{skip_restarts, spare_all_queues};
 use super::moves::{Moves, is_drained, keep_messages, omit};
+use super::opened_queues::OpenedQueues;
 use super::progress_file::ProgressFile;
 use super::skipped_purges::exposure;
 use super::unfinished::Unfinished;
@@ -79,6 +80,10 @@ struct Progress {
     next: usize,
     refusals: BTreeMap<usize, Refusal>,
     moves: Moves,
+    /// They count only while [`Unfinished`] exists.
+    opened: OpenedQueues,
+    /// Nothing else is unsafe, so other failures do not keep the queue manager from serving.
+    is_otherwise_safe: bool,
     /// The channels that the scripts have stopped.
     stopped: BTreeSet<String>,
     /// The queue manager has never served, so it has no earlier definitions to keep if the scripts are cancelled.
@@ -163,6 +168,10 @@ impl<'a> Runner<'a> {
         if !is_resumed {
             progress.rewind(digest);
         }
+        let unfinished = Unfinished::load(host, scripts, name)?;
+        if !unfinished.exists() {
+            (progress.opened, progress.is_otherwise_safe) = Default::default();
+        }
         let mut commands = written.clone();
         progress
             .moves
@@ -176,7 +185,7 @@ impl<'a> Runner<'a> {
             commands,
             file,
             progress,
-            unfinished: Unfinished::load(host, scripts, name)?,
+            unfinished,
             is_resumed,
             earlier: Vec::new(),
             skipped: BTreeMap::new(),
@@ -210,6 +219,9 @@ impl<'a> Runner<'a> {
             ending = Box::pin(self.run_stages()).await?;
         }
         if ending.is_none() {
+            ending = Box::pin(self.check_opened_queues()).await;
+        }
+        if ending.is_none() {
             self.unfinished.remove()?;
         } else if self.progress.next == 0 && self.last_change() == change_before {
             self.unfinished.set(earlier)?;
@@ -226,7 +238,8 @@ impl<'a> Runner<'a> {
         if serves || ending.is_none() {
             self.progress.stopped.clear();
         }
-        if self.progress.moves.is_empty() && self.progress.stopped.is_empty() {
+        let must_empty = self.unfinished.exists() && !self.progress.opened.is_empty();
+        if self.progress.moves.is_empty() && self.progress.stopped.is_empty() && !must_empty {
             self.file.remove()?;
         } else {
             self.progress.rewind(None);
@@ -309,14 +322,82 @@ impl<'a> Runner<'a> {
         if let Some(cause) = missed.or(result.forecast.exposure).or(left_open) {
             return Ok(Some(Ending::Cancelled(cause)));
         }
-        if result.forecast.must_finish
-            && let Err(cause) = self.unfinished.save(&self.written)
+        Ok(Box::pin(self.mark_if_unsafe(result.forecast.must_finish))
+            .await
+            .err())
+    }
+
+    /// Keeps a single copy from serving before the end of its scripts, if they pass through an unsafe state or open a queue before they empty it.
+    async fn mark_if_unsafe(&mut self, must_finish: bool) -> Result<(), Ending> {
+        let mut opened = OpenedQueues::default();
+        if let Some(local) = self
+            .server
+            .queue_managers()
+            .local(self.name)
+            .filter(|it| !it.handle.is_replicated())
         {
-            return Ok(Some(Ending::Cancelled(format!(
-                "they grant access before they restrict it, and their progress cannot be saved ({cause}). Check the disk and its free space"
-            ))));
+            let spared = (0..self.written.len()).filter(|it| {
+                self.written.get(*it) != self.commands.get(*it) && !self.skips_leftovers(*it)
+            });
+            let written = self
+                .written
+                .iter()
+                .map(|it| self.progress.moves.continued(it))
+                .collect();
+            opened = OpenedQueues::find(
+                self.server,
+                &local,
+                written,
+                &self.commands,
+                spared.collect(),
+            )
+            .await
+            .map_err(Ending::Cancelled)?;
         }
-        Ok(None)
+        let unsaved = |cause| {
+            Ending::Cancelled(format!(
+                "they grant access before they restrict it or empty its queue, and their progress cannot be saved ({cause}). Check the disk and its free space"
+            ))
+        };
+        self.progress.is_otherwise_safe = !(must_finish || self.must_finish());
+        if !opened.is_empty() {
+            // Without a majority, it serves with its earlier definitions instead of waiting.
+            if !self.unfinished.exists() {
+                self.server
+                    .host()
+                    .metadata()
+                    .current()
+                    .await
+                    .map_err(|it| Ending::Interrupted(it.reason()))?;
+            }
+            self.progress.opened.add(opened);
+            self.unfinished.save(&self.written).map_err(unsaved)?;
+            self.file.save(&self.progress).map_err(unsaved)?;
+        } else if must_finish {
+            self.unfinished.save(&self.written).map_err(unsaved)?;
+        }
+        Ok(())
+    }
+
+    const fn must_finish(&self) -> bool {
+        self.unfinished.exists() && !self.progress.is_otherwise_safe
+    }
+
+    async fn check_opened_queues(&self) -> Option<Ending> {
+        let local = self.server.queue_managers().local(self.name);
+        let exposure = self.progress.opened.exposure(local.as_ref()).await?;
+        let failed = self.progress.refusals.iter().find(|(position, _)| {
+            self.written
+                .get(**position)
+                .is_some_and(|it| parse(it).is_ok_and(|it| emptied_queue(&it).is_some()))
+        });
+        let failure = failed
+            .map(|(_, it)| format!(" ({})", it.lines.join(" ")))
+            .unwrap_or_default();
+        Some(Ending::Cancelled(format!(
+            "{exposure}{failure}. Let them MOVE the messages to a queue with room, or revoke that access in them and delete {}",
+            self.unfinished.path().display()
+        )))
     }
 
     async fn check_spared_queues(&self) -> Option<Ending> {
@@ -369,8 +450,15 @@ impl<'a> Runner<'a> {
                 Ok(stage) => stage,
                 Err(cause) => return Ok(Some(Ending::Interrupted(cause.reason))),
             };
-            if let Some(first) = self.commands.get(start) {
+            if let Some((first, written)) = self.commands.get(start).zip(self.written.get(start)) {
                 self.progress.moves.after(first, &stage);
+                let local = self.server.queue_managers().local(self.name);
+                let has_succeeded =
+                    first == written && stage.missed.is_none() && !stage.refusals.contains_key(&0);
+                self.progress
+                    .opened
+                    .note(local.as_ref(), written, has_succeeded)
+                    .await;
             }
             let is_fatal = stage
                 .refusals
@@ -403,18 +491,24 @@ impl<'a> Runner<'a> {
             .filter(|(_, (position, (written, command)))| {
                 written != command
                     && parse(command).is_ok_and(|it| emptied_queue(&it).is_none())
-                    && queue_to_empty(written).is_some_and(|queue| {
-                        self.progress.refusals.contains_key(position)
-                            || guard.refusal(written).is_some()
-                            || self
-                                .progress
-                                .moves
-                                .may_have_left(&queue, self.written.split_at(*position))
-                    })
+                    && (self.skips_leftovers(*position)
+                        || (queue_to_empty(written).is_some() && guard.refusal(written).is_some()))
             });
         skipped
             .map(|(offset, (_, (written, _)))| (offset, written.clone()))
             .collect()
+    }
+
+    /// Whether a skipped command was to empty a queue, and is refused or may find the messages of a `MOVE`.
+    fn skips_leftovers(&self, position: usize) -> bool {
+        let queue = self.written.get(position).and_then(|it| queue_to_empty(it));
+        queue.is_some_and(|it| {
+            self.progress.refusals.contains_key(&position)
+                || self
+                    .progress
+                    .moves
+                    .may_have_left(&it, self.written.split_at(position))
+        })
     }
 
     fn omit_refused(&mut self) {
@@ -452,7 +546,7 @@ impl<'a> Runner<'a> {
                 self.run_patiently(
                     Rules {
                         is_repeat,
-                        must_finish: self.unfinished.exists(),
+                        must_finish: self.must_finish(),
                         ..self.rules
                     },
                     &[],

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use ferrymq_engine::Failure;
-use ferrymq_mqsc::{Statement, is_local, needed_purge, parse, purged_queue};
+use ferrymq_mqsc::{Statement, needed_purge, parse, purged_queue};
 use ferrymq_objects::QueueManager;
 
-use super::moves::is_drained;
+use super::moves::filled_queues;
 use crate::engine_thread::handle::unexpected;
 use crate::queue_managers::LocalQueueManager;
 
@@ -27,7 +27,6 @@ pub(super) async fn exposure(
     {
         return Ok(None);
     }
-    let mut filled = BTreeSet::new();
     let mut named = BTreeSet::from_iter(script.iter().filter_map(|(it, _)| purged_queue(it)));
     for (statement, _) in &script {
         if let Statement::MoveQueue { from, to, .. } = statement {
@@ -36,13 +35,7 @@ pub(super) async fn exposure(
             named.extend(local.map(|_| to.clone()));
         }
     }
-    for queue in named {
-        let may_be_dynamic = local.is_some() && !objects.queues.contains_key(&queue);
-        if (is_local(objects, &queue) || may_be_dynamic) && !is_drained(local, queue.as_str()).await
-        {
-            filled.insert(queue);
-        }
-    }
+    let filled = filled_queues(objects, local, named).await;
     let before = objects.clone();
     let needed = tokio::task::spawn_blocking(move || needed_purge(&before, &script, filled));
     Ok(needed.await.map_err(|_| unexpected())?.map(|queue| {

@@ -347,6 +347,10 @@ impl ChannelInitiator {
         self.state().decisions.stopped().contains(channel)
     }
 
+    pub(crate) fn stopped(&self) -> BTreeSet<ChannelName> {
+        self.state().decisions.stopped().clone()
+    }
+
     /// Whether it runs, so that it cannot be deleted.
     pub(crate) fn is_active(&self, channel: &ChannelName) -> bool {
         let state = self.state();

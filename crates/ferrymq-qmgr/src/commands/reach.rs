@@ -93,11 +93,17 @@ impl Executor<'_> {
         ) {
             return Remainder::Here;
         }
+        if self.has_messages_elsewhere(name).await {
+            Remainder::Elsewhere
+        } else {
+            Remainder::Nothing
+        }
+    }
+
+    pub(super) async fn has_messages_elsewhere(&self, name: QueueName) -> bool {
         match Reach::of(&Statement::ClearQueue { name }, &self.objects()) {
-            Some(reach) => Box::pin(self.describe_reach(reach))
-                .await
-                .map_or(Remainder::Nothing, |_| Remainder::Elsewhere),
-            None => Remainder::Nothing,
+            Some(reach) => Box::pin(self.describe_reach(reach)).await.is_some(),
+            None => false,
         }
     }
 

@@ -11,8 +11,7 @@ use std::time::Duration;
 
 use ferrymq_engine::Failure;
 use ferrymq_mqsc::{
-    Answer, Remainder, ScriptFailures, Statement, is_interruption, parse, runs_alone,
-    without_secrets,
+    Answer, ScriptFailures, Statement, is_interruption, parse, runs_alone, without_secrets,
 };
 use ferrymq_objects::{DeleteKind, KeptKind, KeptName, ObjectClass, ObjectKind, RETAINED_QUEUE};
 use ferrymq_types::{QueueName, ReasonCode, mqrccf};
@@ -188,13 +187,7 @@ pub(crate) async fn run_stage(
 ) -> Result<StageResult, Failure> {
     // A stage whose caller has left may still be running.
     let _turn = server.script_turn(local.handle.name()).await;
-    let executor = Executor {
-        server,
-        local,
-        who: WHO,
-        asker: None,
-        seen: u64::MAX,
-    };
+    let executor = executor(server, local);
     if rules.is_rehearsal {
         return rehearsal::run(&executor, commands, &history.replaced, rules)
             .boxed()
@@ -224,6 +217,28 @@ pub(crate) async fn run_stage(
         missed,
         ..StageResult::default()
     })
+}
+
+/// Whether another member of the uniform cluster may have messages on `queue`.
+pub(crate) async fn has_messages_elsewhere(
+    server: &Arc<CommandServer>,
+    local: &LocalQueueManager,
+    queue: QueueName,
+) -> bool {
+    executor(server, local).has_messages_elsewhere(queue).await
+}
+
+const fn executor<'a>(
+    server: &'a Arc<CommandServer>,
+    local: &'a LocalQueueManager,
+) -> Executor<'a> {
+    Executor {
+        server,
+        local,
+        who: WHO,
+        asker: None,
+        seen: u64::MAX,
+    }
 }
 
 fn number(position: usize) -> u32 {
@@ -322,13 +337,12 @@ impl Executor<'_> {
             let later = commands
                 .get(position.saturating_add(1)..length)
                 .unwrap_or_default();
-            if answer.is_done() {
-                failures.note_remainder(position, command, Remainder::of_answer(&answer.lines));
-            } else if !is_deleted_by(command, answer.reason, later) {
+            let remainder = self.left_after(command, &answer).await;
+            if !(answer.is_done() || is_deleted_by(command, answer.reason, later)) {
                 failures.note(position, &answer);
-                failures.note_remainder(position, command, Box::pin(self.left_by(command)).await);
                 refusals.push((position, answer));
             }
+            failures.note_remainder(position, command, remainder);
         }
         Ok((length, refusals))
     }

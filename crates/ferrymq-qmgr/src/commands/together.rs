@@ -3,9 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ferrymq_mqsc::{
-    Answer, Remainder, RunningScript, ScriptGuard, Statement, moves_or_purges, without_secrets,
-};
+use ferrymq_mqsc::{Answer, Remainder, RunningScript, ScriptGuard, Statement, without_secrets};
 use ferrymq_objects::{Action, KeptKind, ObjectKind, OperatorMessage};
 use ferrymq_types::{QueueName, ReasonCode};
 
@@ -43,6 +41,7 @@ pub(crate) async fn run_all(
         seen: seen.unwrap_or_else(|| server.host().applied()),
     };
     let first_objects = local.handle.objects();
+    let stopped = local.channels.stopped();
     let mut answers: Vec<Answer> = Vec::with_capacity(commands.len());
     let mut definitions: Vec<Definition<'_>> = Vec::new();
     let (mut changed, mut guard) = (BTreeSet::new(), ScriptGuard::default());
@@ -68,11 +67,10 @@ pub(crate) async fn run_all(
                 let (earlier, rest) = commands.split_at(answers.len());
                 if let [_, rest @ ..] = rest
                     && !rest.is_empty()
-                    && moves_or_purges(command)
                     && let remainder = executor().left_after(command, &answer).await
                     && remainder != Remainder::Nothing
                 {
-                    let mut script = Box::new(RunningScript::new(&first_objects, &[]));
+                    let mut script = Box::new(RunningScript::new(&first_objects, &[], stopped));
                     for (command, answer) in earlier.iter().zip(&answers) {
                         script.note(command, answer.reason, Remainder::Nothing);
                     }

@@ -26,6 +26,7 @@ mod put;
 mod qmgr;
 mod queue;
 mod rc;
+mod remainders;
 mod replica;
 mod reply;
 mod request;

@@ -276,7 +276,7 @@ async fn whole(
 }
 
 fn is_end(command: &str) -> bool {
-    matches!(parse(command), Ok(Statement::End))
+    !command.contains('(') && matches!(parse(command), Ok(Statement::End))
 }
 
 /// Whether a command defines something, and can be made together with others.

@@ -31,15 +31,11 @@ impl<'a> StageFailures<'a> {
         earlier: Option<Box<ScriptFailures>>,
     ) -> Self {
         let before = local.handle.objects();
-        let stopped = before.channels.keys().filter(|it| {
-            local.channels.is_stopped(it) && !history.stopped.contains(&it.to_string())
-        });
+        let mut stopped = local.channels.stopped();
+        stopped.retain(|it| !history.stopped.contains(&it.to_string()));
         let script = earlier.unwrap_or_else(|| {
             let restrictions = Restrictions::after(&before, commands, &history.earlier);
-            Box::new(ScriptFailures::new(
-                restrictions,
-                stopped.cloned().collect(),
-            ))
+            Box::new(ScriptFailures::new(restrictions, stopped))
         });
         Self {
             commands,
@@ -96,7 +92,7 @@ impl<'a> StageFailures<'a> {
                 {
                     Some((command, cause)) => {
                         self.missed = Some(format!(
-                            "{} is refused: {cause}. Remove that command until the queue is empty, or put it earlier to allow that access",
+                            "{} is refused: {cause}. Remove that command until the queue is empty",
                             quoted(command)
                         ))
                     }

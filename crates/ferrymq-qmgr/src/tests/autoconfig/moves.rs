@@ -250,7 +250,11 @@ async fn regression_neither_queue_of_an_unfinished_move_is_opened_without_its_pu
             is_strict,
         )
         .await;
-        assert!(refused[&1].lines[0].contains("left messages on B, and this one would lead to an unsafe state: PRINCIPAL(eve) has GET on QUEUE(B)"));
+        assert!(
+            refused[&1].lines[0].contains(
+                "left messages on B, and after this one PRINCIPAL(eve) has GET on QUEUE(B)"
+            )
+        );
         assert!(!is_granted(&rig));
     }
     assert_eq!(
@@ -289,5 +293,59 @@ async fn regression_the_messages_of_other_members_do_not_keep_back_a_new_channel
         .await,
         [2]
     );
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn regression_a_request_does_not_open_a_queue_that_it_could_not_delete() {
+    for (holders, grants) in [(vec![], true), (vec![0], false), (vec![1], false)] {
+        let rig = with_messages(&holders).await;
+        let script = ["DELETE QLOCAL(A)", "DEFINE QLOCAL(A)", GRANT].map(str::to_owned);
+        Box::pin(run_all(
+            rig.server(),
+            &member(&rig, 0),
+            &script,
+            "test",
+            None,
+            None,
+        ))
+        .await;
+        assert_eq!(is_granted(&rig), grants, "{holders:?}");
+        rig.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn regression_an_early_grant_is_cancelled_if_messages_are_sure_to_stay() {
+    let (rig, clear) = (with_messages(&[0]).await, "CLEAR QLOCAL(A)");
+    assert_eq!(fill(&rig, 0, "B").await, 0);
+    for failing in [
+        "MOVE QLOCAL(A) TOQLOCAL(B)",
+        "MOVE QLOCAL(A) TOQLOCAL(NONE)",
+        "MOVE QLOCAL(GONE) TOQLOCAL(B)",
+    ] {
+        assert!(
+            refusals(&rig, 0, &[GRANT, failing, clear], false).await[&0].lines[0]
+                .contains("FMQ9111E"),
+            "{failing}"
+        );
+    }
+    assert!(refusals(&rig, 1, &[GRANT, clear], false).await[&0].lines[0].contains("other members"));
+    assert!(!is_granted(&rig));
+    // A refusal for another queue does not prevent the start.
+    assert_eq!(
+        run(
+            &rig,
+            &[
+                GRANT,
+                clear,
+                "DELETE QLOCAL(B)",
+                &GRANT.replace("(A)", "(B)")
+            ]
+        )
+        .await,
+        [2, 3]
+    );
+    assert!(is_granted(&rig));
     rig.stop().await;
 }

@@ -27,7 +27,7 @@ use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry, now};
 use crate::message::Decoding;
 use messages::{browse, show};
-pub(crate) use reach::{left_on, mention_other_members};
+pub(crate) use reach::mention_other_members;
 pub(crate) use relocate::relocate;
 
 pub(crate) async fn run(invocation: &mut Invocation, command: DlqCommand) -> Result<(), Failure> {

@@ -1,20 +1,13 @@
 //! How far a command reaches in a uniform cluster: one member, or with `--cluster` all of them.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
-use ferrymq_client::admin_wire::{MoveMessagesRequest, MoveMessagesResponse, UniformCluster};
+use ferrymq_client::admin_wire::{MoveMessagesRequest, MoveMessagesResponse};
 use ferrymq_client::{Client, ClientError, ClusterMove, Responses};
-use ferrymq_mqsc::Remainder;
-use ferrymq_types::{QueueName, ReasonCode};
-use futures::future::join_all;
+use ferrymq_types::QueueName;
 
-use crate::commands::sugar;
-use crate::failure::Failure;
+use crate::commands::remainders::{others, remainders};
 use crate::invocation::{Connected, Invocation};
-
-/// The move is done by then, so it does not wait long for a member's depth.
-const COUNT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The counts of a move on each member of a uniform cluster.
 pub(super) type Members = BTreeMap<String, MoveMessagesResponse>;
@@ -55,24 +48,6 @@ impl Answers {
             Self::Cluster(answers) => Some(answers.members().clone()),
         }
     }
-}
-
-/// The queue manager's name, and its uniform cluster with only the other members, if there are any. It fails on an older node.
-async fn others(connected: &Connected) -> Result<Option<(String, UniformCluster)>, Failure> {
-    let all = connected.client.placement().uniform_clusters().await?;
-    let mut name = connected.queue_manager();
-    if name.is_empty() && !all.clusters.is_empty() {
-        name = sugar::queue_manager_name(connected).await?;
-    }
-    let Some(mut cluster) = all
-        .clusters
-        .into_iter()
-        .find(|it| it.members.contains(&name))
-    else {
-        return Ok(None);
-    };
-    cluster.members.retain(|member| *member != name);
-    Ok((!cluster.members.is_empty()).then_some((name, cluster)))
 }
 
 /// In a uniform cluster a message can fail on another member than the one where it was put.
@@ -128,70 +103,5 @@ pub(super) async fn mention_leftovers(
             "messages remain on {queue}: {}",
             counts.join(", ")
         ));
-    }
-}
-
-/// What a failed command has left on a queue. An unknown depth counts as messages.
-pub(crate) async fn left_on(
-    invocation: &Invocation,
-    connected: &Connected,
-    queue: &QueueName,
-) -> Result<Remainder, Failure> {
-    let (client, query) = (
-        invocation.client_for_one(connected),
-        format!("DISPLAY QUEUE('{queue}') CURDEPTH"),
-    );
-    let answer = client
-        .admin()
-        .run_mqsc(&connected.queue_manager(), &query)
-        .await?;
-    let depth = answer
-        .objects
-        .iter()
-        .find_map(|it| sugar::attribute(it, "CURDEPTH"));
-    match (ReasonCode::new(answer.reason), depth) {
-        (ReasonCode::NONE | ReasonCode::UNKNOWN_OBJECT_NAME, None) => {
-            return Ok(Remainder::Nothing);
-        }
-        (ReasonCode::NONE, Some("0")) => {}
-        _ => return Ok(Remainder::Here),
-    }
-    let Ok(found) = Box::pin(others(connected)).await else {
-        return Ok(Remainder::Elsewhere);
-    };
-    if let Some((_, cluster)) = found
-        && !cluster
-            .own_queues
-            .iter()
-            .any(|own| QueueName::are_same(own, queue.as_str()))
-        && !remainders(connected, cluster.members.iter(), queue.as_str())
-            .await
-            .is_empty()
-    {
-        return Ok(Remainder::Elsewhere);
-    }
-    Ok(Remainder::Nothing)
-}
-
-async fn remainders(
-    connected: &Connected,
-    members: impl Iterator<Item = &String>,
-    queue: &str,
-) -> Vec<String> {
-    let client = connected.client.clone().with_timeout(Some(COUNT_TIMEOUT));
-    let counts: Vec<_> = members
-        .map(|member| remainder(&client, member, queue))
-        .collect();
-    join_all(counts).await.into_iter().flatten().collect()
-}
-
-/// Such as `5 on QM2`.
-async fn remainder(client: &Client, member: &str, queue: &str) -> Option<String> {
-    let counted = client.dlq().count_messages(member, queue).await;
-    match counted.map(|it| it.ready + it.locked + it.delayed + it.scheduled + it.held) {
-        Ok(0) => None,
-        Ok(depth) => Some(format!("{depth} on {member}")),
-        Err(ClientError::Refused(error)) if error.reason == ReasonCode::UNKNOWN_OBJECT_NAME => None,
-        Err(_) => Some(format!("an unknown number on {member}")),
     }
 }

@@ -1,16 +1,17 @@
-//! Keeps a script from exposing the messages that its `MOVE` or purge has left.
+//! Keeps a script from exposing the messages that its `MOVE`, `CLEAR` or `DELETE` has left.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use ferrymq_mqsc::{
-    Answer, Remainder, RunningScript, definitions, moves_or_purges, parse, queue_to_empty,
+    Answer, Remainder, RunningScript, Statement, UncheckedScript, definitions, parse,
+    queue_to_empty,
 };
-use ferrymq_types::ReasonCode;
+use ferrymq_types::{ChannelName, ReasonCode};
 
 use super::CommandDocument;
 use crate::commands::config::{exported, parse_export};
-use crate::commands::dlq::left_on;
-use crate::commands::sugar::queue_manager_name;
+use crate::commands::remainders::left_on;
+use crate::commands::sugar::{attribute, queue_manager_name};
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation};
 
@@ -19,7 +20,11 @@ pub(super) struct LeftoverGuard {
     /// An export, and the number of commands before it.
     before: Option<(Vec<String>, usize)>,
     has_tried_export: bool,
+    /// The channels that were stopped at that time.
+    stopped: Option<BTreeSet<ChannelName>>,
     script: Option<Box<RunningScript>>,
+    /// In place of `script`, if the caller may not export.
+    unchecked: Option<UncheckedScript>,
     /// The number of commands whose results it has seen.
     noted: usize,
 }
@@ -36,10 +41,15 @@ impl LeftoverGuard {
         let mut rest = upcoming.iter();
         if !self.has_tried_export
             && self.script.is_none()
-            && rest.any(|it| parse(it).is_ok_and(|it| it.action().is_some()))
-            && (more_may_follow || rest.any(|it| moves_or_purges(it)))
+            && rest.any(|it| {
+                parse(it).is_ok_and(|it| {
+                    it.action().is_some() || matches!(it, Statement::StopChannel { .. })
+                })
+            })
+            && (more_may_follow || rest.any(|it| queue_to_empty(it).is_some()))
         {
             self.has_tried_export = true;
+            self.stopped = stopped_channels(connected).await.ok();
             self.before = exported(connected)
                 .await
                 .ok()
@@ -59,24 +69,23 @@ impl LeftoverGuard {
             let (reason, mut remainder) =
                 (ReasonCode::new(it.mqrc), Remainder::of_answer(&it.lines));
             if reason != ReasonCode::NONE
-                && (self.script.is_some() || moves_or_purges(&it.command))
                 && let Some(queue) = queue_to_empty(&it.command)
             {
                 remainder = Box::pin(left_on(invocation, connected, &queue)).await?;
             }
-            if self.script.is_none() && remainder != Remainder::Nothing {
-                let is_own_failure = !it.lines.iter().any(|it| it.starts_with("FMQ8317E"));
+            if !self.is_active() && remainder != Remainder::Nothing {
                 match Box::pin(self.start(connected, done.split_at(position).0)).await {
                     Ok(script) => self.script = Some(script),
-                    // Such a caller cannot set authority records, and continues as in `runmqsc`.
-                    Err(failure)
-                        if failure.reason() == Some(ReasonCode::NOT_AUTHORIZED)
-                            && is_own_failure => {}
+                    Err(failure) if failure.reason() == Some(ReasonCode::NOT_AUTHORIZED) => {
+                        self.unchecked.get_or_insert_default();
+                    }
                     Err(failure) => return Err(failure),
                 }
             }
             if let Some(script) = &mut self.script {
                 script.note(&it.command, reason, remainder);
+            } else if let Some(script) = &mut self.unchecked {
+                script.note(&it.command, remainder);
             }
         }
         Ok(())
@@ -109,7 +118,11 @@ impl LeftoverGuard {
             objects.attributes.name = name;
         }
         let earlier = Vec::from_iter(done.iter().take(first).map(|it| it.command.clone()));
-        let mut script = Box::new(RunningScript::new(&objects, &earlier));
+        let stopped = match self.stopped.take() {
+            Some(stopped) => stopped,
+            None => stopped_channels(connected).await?,
+        };
+        let mut script = Box::new(RunningScript::new(&objects, &earlier, stopped));
         for (_, it) in results(done, first) {
             script.note(&it.command, ReasonCode::new(it.mqrc), Remainder::Nothing);
         }
@@ -118,12 +131,32 @@ impl LeftoverGuard {
 
     /// Whether commands must go singly.
     pub(super) const fn is_active(&self) -> bool {
-        self.script.is_some()
+        self.script.is_some() || self.unchecked.is_some()
     }
 
-    pub(super) fn refusal<'a>(&mut self, rest: impl Iterator<Item = &'a String>) -> Option<Answer> {
-        self.script.as_mut()?.refusal(rest)
+    pub(super) fn refusal<'a>(
+        &mut self,
+        mut rest: impl Iterator<Item = &'a String>,
+    ) -> Option<Answer> {
+        match &mut self.script {
+            Some(script) => script.refusal(rest),
+            None => self.unchecked.as_mut()?.refusal(rest.next()?),
+        }
     }
+}
+
+async fn stopped_channels(connected: &Connected) -> Result<BTreeSet<ChannelName>, Failure> {
+    let query = "DISPLAY CHSTATUS(*) WHERE(STATUS EQ STOPPED)";
+    let answer = connected
+        .client
+        .admin()
+        .run_mqsc(&connected.queue_manager(), query)
+        .await?;
+    Ok(answer
+        .objects
+        .iter()
+        .filter_map(|it| ChannelName::new(attribute(it, "CHANNEL")?).ok())
+        .collect())
 }
 
 /// Without the lines that could not be joined to a command.

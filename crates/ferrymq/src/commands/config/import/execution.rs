@@ -2,12 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use ferrymq_mqsc::{Rehearsal, Remainder, Restrictions, ScriptFailures, Statement, queue_to_empty};
+use ferrymq_mqsc::{
+    Rehearsal, Remainder, Restrictions, ScriptFailures, Statement, moves_to, queue_to_empty,
+};
 use ferrymq_types::ReasonCode;
 
 use super::stages::{NO_PLANS, Stage};
 use crate::commands::config::Runner;
-use crate::commands::dlq::left_on;
+use crate::commands::remainders::left_on;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation};
 
@@ -127,11 +129,10 @@ impl<'a> Execution<'a> {
             return Ok(());
         };
         // Only the moves before an invalid command are still to run.
-        let gets_messages = self
-            .singles
-            .range(..position)
-            .any(|(_, it)| matches!(it, Statement::MoveQueue { to, .. } if *to == queue));
-        let found = if gets_messages {
+        let earlier = self.script.iter().take(position).flatten();
+        let found = if matches!(self.script.get(position), Some(None))
+            && moves_to(self.reached.clone(), earlier, &queue)
+        {
             Remainder::Here
         } else {
             Box::pin(left_on(invocation, self.runner.connected(), &queue)).await?

@@ -1,0 +1,138 @@
+//! Recognises the commands that are meant to empty a queue, even with a syntax error.
+
+use ferrymq_objects::{DeleteKind, ObjectKind};
+use ferrymq_types::QueueName;
+use strsim::damerau_levenshtein;
+
+use crate::words::verb;
+use crate::{Statement, parse, purged_queue};
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) enum Method {
+    Move,
+    Purge,
+    /// Without `PURGE`, so the queue is expected to be empty.
+    Delete,
+}
+
+/// The queue that has no messages after a `MOVE`, `CLEAR` or `DELETE QLOCAL`. The command may have a syntax error.
+#[must_use]
+pub fn queue_to_empty(command: &str) -> Option<QueueName> {
+    emptying(command).map(|(queue, _)| queue)
+}
+
+pub(super) fn emptying(command: &str) -> Option<(QueueName, Method)> {
+    match parse(command) {
+        Ok(Statement::MoveQueue { from, .. }) => Some((from, Method::Move)),
+        Ok(Statement::Delete {
+            kind: DeleteKind::Kind(ObjectKind::LocalQueue),
+            name,
+            purge: false,
+            ..
+        }) => Some((QueueName::new(&name).ok()?, Method::Delete)),
+        Ok(Statement::NotSupported { .. }) | Err(_) => guess(command),
+        Ok(statement) => Some((purged_queue(&statement)?, Method::Purge)),
+    }
+}
+
+/// Ignores brackets, and allows a typing error in each word but the name.
+fn guess(command: &str) -> Option<(QueueName, Method)> {
+    // The comments of other languages.
+    if command.trim_start().starts_with(['#', '-', '/']) {
+        return None;
+    }
+    let mut words = Vec::new();
+    for (part, is_quoted) in command
+        .split(['\'', '"'])
+        .zip([false, true].into_iter().cycle())
+    {
+        let mut found = part
+            .split(|it: char| it.is_whitespace() || "(),".contains(it))
+            .filter(|it| !it.is_empty());
+        if is_quoted {
+            words.extend(found.next().map(str::to_owned));
+        }
+        // An open quote takes in the rest of the command.
+        if !is_quoted || command.ends_with(part) {
+            words.extend(found.map(str::to_ascii_uppercase));
+        }
+    }
+    let is_like = |word: &str, meant: &[&str]| {
+        meant
+            .iter()
+            .any(|it| damerau_levenshtein(&word.to_ascii_uppercase(), it) <= 1)
+    };
+    // A stray `+` may have joined it to the previous command.
+    let starts = if verb(words.first()?).is_some() {
+        words.len()
+    } else {
+        1
+    };
+    words.windows(3).take(starts).find_map(|it| {
+        let [verb, noun, name] = it.first_chunk()?;
+        let method = if is_like(verb, &["MOVE"]) {
+            Method::Move
+        } else if is_like(verb, &["CLEAR", "PURGE"]) || verb == "CLR" {
+            Method::Purge
+        } else if is_like(verb, &["DELETE"]) || verb == "DEL" {
+            if words.iter().any(|it| is_like(it, &["PURGE"])) {
+                Method::Purge
+            } else {
+                Method::Delete
+            }
+        } else {
+            return None;
+        };
+        let is_queue = !["QA", "QM", "QR"].iter().any(|it| noun.starts_with(it))
+            && (noun.starts_with('Q') || is_like(noun, &["QLOCAL", "QL"]));
+        Some((QueueName::new(name).ok().filter(|_| is_queue)?, method))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn regression_a_mistyped_command_keeps_its_queue_and_method() {
+        assert_eq!(emptying("DELETE QL(A) NOPURG").unwrap().1, Method::Delete);
+        for (command, method) in [
+            ("CLEAR QLOCAL('#')", Method::Purge),
+            ("delete ql('#') purge", Method::Purge),
+            ("MOVE QLOCAL('#') TOQLOCAL(B)", Method::Move),
+        ] {
+            for (index, _) in command.match_indices(|it| !" #".contains(it)) {
+                let mut mistyped = command.to_owned();
+                mistyped.remove(index);
+                let mistyped = mistyped.replace('#', "PAY.EU");
+                assert_eq!(
+                    emptying(&mistyped),
+                    Some(("PAY.EU".parse().unwrap(), method)),
+                    "{mistyped}"
+                );
+            }
+        }
+        for command in [
+            "claer ql(a)",
+            "CLEAR QLOCAL A",
+            "PURGE QUEUE(A)",
+            "DEFINE QL(B) CLEAR QL(A)",
+        ] {
+            assert_eq!(
+                emptying(command),
+                Some(("A".parse().unwrap(), Method::Purge)),
+                "{command}"
+            );
+        }
+        for command in [
+            "# CLEAR QL(A)",
+            "REM CLEAR QL(A)",
+            "DELETE QALIAS(A) WRONG",
+            "DEF QL(A) WRONG",
+            "DELETE CHL(A) NOW",
+            "DEFINE QL(B) DESCR('CLEAR QL A') WRONG",
+        ] {
+            assert_eq!(emptying(command), None, "{command}");
+        }
+    }
+}
