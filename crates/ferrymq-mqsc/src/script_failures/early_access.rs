@@ -39,12 +39,15 @@ pub fn opened_queues(
         Tracker::new(before, script.intended(), commands.iter()),
     );
     let (mut emptied, mut found) = (BTreeMap::new(), BTreeMap::new());
-    let mut guard = ScriptGuard::default();
+    // The last attempt to empty each queue.
+    let (mut guard, mut methods) = (ScriptGuard::default(), BTreeMap::new());
     for (position, command) in commands.iter().enumerate() {
         let (statement, objects) = (parse(command).ok(), state.queue_manager());
         let mut fails = guard.refusal(command).is_some();
         match &statement {
-            Some(moving @ Statement::MoveQueue { from, to, add }) if filled.contains(from) => {
+            Some(moving @ Statement::MoveQueue { from, to, add })
+                if filled.contains(from) || methods.get(from) == Some(&Method::Move) =>
+            {
                 tracker.note_run(position, objects, moving);
                 let places = Route::of(objects, to).places(objects);
                 // In a cluster, an undefined name has further places.
@@ -61,7 +64,10 @@ pub fn opened_queues(
         }
         if let Some((queue, method)) = emptying(command) {
             if filled.contains(&queue) {
-                if is_spared(position) {
+                if is_spared(position)
+                    || (methods.insert(queue.clone(), method) == Some(Method::Delete)
+                        && method == Method::Delete)
+                {
                     continue;
                 }
                 filled.remove(&queue);
@@ -76,6 +82,7 @@ pub fn opened_queues(
             if matches!(statement, Some(Statement::Delete { .. }))
                 && let Some(position) = emptied.remove(&queue)
             {
+                methods.remove(&queue);
                 found.extend(
                     tracker
                         .early_access(objects, &queue)

@@ -82,7 +82,14 @@ impl RunningScript {
             return false;
         };
         if let Some((queue, Method::Delete)) = emptying(command) {
-            return !is_local(script.intended(), &queue);
+            // Other leftovers can get its DEFINE refused as a new route.
+            let mut left = self
+                .failures
+                .remainders
+                .values()
+                .filter(|(_, it)| *it != Remainder::Nothing);
+            return !(is_local(script.intended(), &queue)
+                && left.all(|(it, _)| matches!(emptying(it), Some((_, Method::Delete)))));
         }
         let Some(action) = parse(command).ok().and_then(|it| it.action()) else {
             return true;

@@ -59,7 +59,11 @@ impl OpenedQueues {
             format!("their commands could not be checked ({error}). Report this")
         })?;
         for (queue, it) in elsewhere {
-            if has_messages_elsewhere(server, local, queue.clone()).await {
+            let mut rest = commands.iter().skip(it.position).flat_map(|it| parse(it));
+            let purges_all = rest.any(|it| {
+                matches!(it, Statement::Delete { .. }) && purged_queue(&it).as_ref() == Some(&queue)
+            });
+            if !purges_all && has_messages_elsewhere(server, local, queue.clone()).await {
                 return Err(format!(
                     "other members of the uniform cluster may have messages on {queue}, which would stay while {}. Start every member, and take the messages off that queue",
                     it.access
@@ -93,7 +97,7 @@ impl OpenedQueues {
         self.0.extend(others.0);
     }
 
-    /// Takes the first command of a finished stage, as it is written.
+    /// Takes each command of a finished stage, as it is written.
     pub(super) async fn note(
         &mut self,
         local: Option<&LocalQueueManager>,

@@ -450,14 +450,21 @@ impl<'a> Runner<'a> {
                 Ok(stage) => stage,
                 Err(cause) => return Ok(Some(Ending::Interrupted(cause.reason))),
             };
-            if let Some((first, written)) = self.commands.get(start).zip(self.written.get(start)) {
+            if let Some(first) = self.commands.get(start) {
                 self.progress.moves.after(first, &stage);
-                let local = self.server.queue_managers().local(self.name);
-                let has_succeeded =
-                    first == written && stage.missed.is_none() && !stage.refusals.contains_key(&0);
+            }
+            let local = self.server.queue_managers().local(self.name);
+            let has_succeeded = stage.missed.is_none() && !stage.refusals.contains_key(&0);
+            for (command, written) in self
+                .commands
+                .iter()
+                .zip(&self.written)
+                .skip(start)
+                .take(stage.length as usize)
+            {
                 self.progress
                     .opened
-                    .note(local.as_ref(), written, has_succeeded)
+                    .note(local.as_ref(), written, has_succeeded && command == written)
                     .await;
             }
             let is_fatal = stage

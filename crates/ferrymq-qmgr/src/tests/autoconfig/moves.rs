@@ -349,3 +349,18 @@ async fn regression_an_early_grant_is_cancelled_if_messages_are_sure_to_stay() {
     assert!(is_granted(&rig));
     rig.stop().await;
 }
+
+#[tokio::test]
+async fn an_early_grant_runs_if_the_script_purges_every_member() {
+    let rig = with_messages(&[0, 1]).await;
+    assert_eq!(
+        run(
+            &rig,
+            &[GRANT, "DELETE QLOCAL(A) PURGE", "DEFINE QLOCAL(A)", GRANT]
+        )
+        .await,
+        [0; 0]
+    );
+    assert_eq!(depth(&rig, 1, "A").await, Some(0));
+    rig.stop().await;
+}
