@@ -377,6 +377,14 @@ fn regression_a_queue_that_is_opened_before_it_is_emptied_is_not_served_with_its
         restart "${grant/a-1/B}" 'CLEAR QLOCAL(B)'
         has B 0; grants 2
 
+        # The second start skips the CLEAR, because B then has messages for its new reader.
+        ferrymq put B old --persistent; seq 2 | ferrymq put C --lines --persistent
+        other=${grant/newcomers/others}
+        both="${other/a-1/B}; ${other/a-1/C}; CLEAR QLOCAL(B); MOVE QLOCAL('a-1') TOQLOCAL(B); MOVE QLOCAL(C) TOQLOCAL(D)"
+        restart 'DEFINE QLOCAL(D) MAXDEPTH(1)' "$both" && exit 1
+        restart 'ALTER QLOCAL(D) MAXDEPTH(2)' "$both"
+        has B 1; has D 2
+
         stop; rm -r data; mv failed data
         rm data/autoconfig-unfinished.QM1.json
         restart "${grant/ADD/RMV}" "$move"

@@ -39,6 +39,8 @@ pub fn opened_queues(
         Tracker::new(before, script.intended(), commands.iter()),
     );
     let (mut emptied, mut found) = (BTreeMap::new(), BTreeMap::new());
+    // Without the queues that get messages only if an earlier MOVE fails.
+    let mut surely_filled = filled.clone();
     // The last attempt to empty each queue.
     let (mut guard, mut methods) = (ScriptGuard::default(), BTreeMap::new());
     for (position, command) in commands.iter().enumerate() {
@@ -54,9 +56,14 @@ pub fn opened_queues(
                 fails = if *add {
                     !objects.queues.contains_key(to) && places.len() == 1
                 } else {
-                    !is_local(objects, to) || filled.contains(to)
+                    !is_local(objects, to) || (filled.contains(to) && surely_filled.contains(to))
                 };
-                filled.extend(places.iter().filter_map(Place::queue).cloned());
+                let is_sure = surely_filled.remove(from);
+                for queue in places.iter().filter_map(Place::queue) {
+                    methods.remove(queue);
+                    filled.insert(queue.clone());
+                    surely_filled.extend(is_sure.then(|| queue.clone()));
+                }
             }
             Some(Statement::MoveQueue { from, .. }) if is_local(objects, from) => {}
             // The guard follows the moves that cannot find their source, and the deletions of that source.

@@ -381,6 +381,10 @@ fn regression_a_repeated_script_does_not_resume_the_access_that_it_has_withheld(
 #[test]
 fn a_queue_counts_as_opened_only_if_its_leftovers_would_have_unintended_readers() {
     for (script, expected) in [
+        (
+            "DELETE QL(OWN);MOVE QL(PAY.EU) TOQLOCAL(OWN) TYPE(ADD);DELETE QL(OWN)",
+            "OWN",
+        ),
         ("DELETE QL(PAY.EU);+PAY.EU;DELETE QL(PAY.EU)", ""),
         (
             "MOVE QL(PAY.EU) TOQLOCAL(X);MOVE QL(PAY.EU) TOQLOCAL(OPEN);MOVE QL(OPEN) TOQLOCAL(EMPTY)",

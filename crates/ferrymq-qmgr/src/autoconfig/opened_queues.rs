@@ -58,12 +58,9 @@ impl OpenedQueues {
         let [here, elsewhere] = opened.await.map_err(|error| {
             format!("their commands could not be checked ({error}). Report this")
         })?;
+        // Even DELETE PURGE leaves them if their member is down or has the queue open.
         for (queue, it) in elsewhere {
-            let mut rest = commands.iter().skip(it.position).flat_map(|it| parse(it));
-            let purges_all = rest.any(|it| {
-                matches!(it, Statement::Delete { .. }) && purged_queue(&it).as_ref() == Some(&queue)
-            });
-            if !purges_all && has_messages_elsewhere(server, local, queue.clone()).await {
+            if has_messages_elsewhere(server, local, queue.clone()).await {
                 return Err(format!(
                     "other members of the uniform cluster may have messages on {queue}, which would stay while {}. Start every member, and take the messages off that queue",
                     it.access

@@ -455,17 +455,17 @@ impl<'a> Runner<'a> {
             }
             let local = self.server.queue_managers().local(self.name);
             let has_succeeded = stage.missed.is_none() && !stage.refusals.contains_key(&0);
-            for (command, written) in self
-                .commands
-                .iter()
-                .zip(&self.written)
-                .skip(start)
-                .take(stage.length as usize)
-            {
-                self.progress
-                    .opened
-                    .note(local.as_ref(), written, has_succeeded && command == written)
-                    .await;
+            let numbered = self.commands.iter().zip(&self.written).enumerate();
+            for (position, (command, written)) in numbered.skip(start).take(stage.length as usize) {
+                let is_spared = parse(command).is_ok_and(|it| emptied_queue(&it).is_none())
+                    && !self.skips_leftovers(position)
+                    && guard.refusal(written).is_none();
+                if !is_spared {
+                    self.progress
+                        .opened
+                        .note(local.as_ref(), written, has_succeeded && command == written)
+                        .await;
+                }
             }
             let is_fatal = stage
                 .refusals

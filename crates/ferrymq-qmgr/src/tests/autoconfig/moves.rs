@@ -351,16 +351,11 @@ async fn regression_an_early_grant_is_cancelled_if_messages_are_sure_to_stay() {
 }
 
 #[tokio::test]
-async fn an_early_grant_runs_if_the_script_purges_every_member() {
-    let rig = with_messages(&[0, 1]).await;
-    assert_eq!(
-        run(
-            &rig,
-            &[GRANT, "DELETE QLOCAL(A) PURGE", "DEFINE QLOCAL(A)", GRANT]
-        )
-        .await,
-        [0; 0]
-    );
+async fn regression_a_grant_must_follow_the_purge_of_another_members_messages() {
+    let rig = with_messages(&[1]).await;
+    let script = [GRANT, "DELETE QLOCAL(A) PURGE", "DEFINE QLOCAL(A)", GRANT];
+    assert_eq!(run(&rig, &script).await, [0, 1, 2, 3]);
+    assert_eq!(run(&rig, &script[1..]).await, [0; 0]);
     assert_eq!(depth(&rig, 1, "A").await, Some(0));
     rig.stop().await;
 }
