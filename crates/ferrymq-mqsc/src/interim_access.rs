@@ -24,7 +24,10 @@ use crate::export::{Definition, Subject, definitions};
 use crate::partial_plans::TUNING;
 use crate::routes::Place;
 use arrivals::Arrivals;
-pub(crate) use leftovers::is_inhibited;
+pub(crate) use leftovers::{
+    admits_more_callers, failure_traffic, follows_dead_letter_rules, inhibitions,
+    lifted_inhibitions,
+};
 use readers::{Outlets, queue_name};
 pub use unpurged::needed_purge;
 

@@ -104,12 +104,10 @@ pub use routes::{is_local, moves_to};
 pub use runtime_display::listener_port;
 pub use script::{COMMAND_LENGTH_MAX, FedLine, LINE_LENGTH_MAX, Place, ScriptError, ScriptReader};
 pub use script_failures::{
-    OpenedQueue, Remainder, RunningScript, ScriptFailures, UncheckedScript, opened_queues,
-    queue_to_empty, sets_partner,
+    EarlyGrant, Remainder, RunningScript, ScriptFailures, UncheckedScript, early_grants,
+    may_be_move, queue_to_empty, resumes_access, sets_partner,
 };
-pub use script_guard::{
-    ScriptGuard, emptied_queue, is_interruption, may_be_move, purged_queue, runs_alone,
-};
+pub use script_guard::{ScriptGuard, emptied_queue, is_interruption, purged_queue, runs_alone};
 pub use secrets::without_secrets;
 pub use similar_names::similar_queue;
 pub use statement::{

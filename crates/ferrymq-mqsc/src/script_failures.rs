@@ -2,9 +2,10 @@
 //! such as the `DEFINE SUB` after a `DELETE SUB` (ADR 31).
 
 mod dependents;
-mod early_access;
+mod early_grants;
 mod emptying;
 mod leftovers;
+mod repeats;
 mod running_script;
 mod tracker;
 mod trial;
@@ -24,9 +25,10 @@ use crate::interim_access::reads;
 use crate::restrictions::object_stays;
 use crate::script_guard::not_run;
 use crate::{Answer, InterimAccess, Rehearsal, Restrictions, Statement, parse};
-pub use early_access::{OpenedQueue, opened_queues};
-pub use emptying::queue_to_empty;
-pub use leftovers::{Remainder, sets_partner};
+pub use early_grants::{EarlyGrant, early_grants, resumes_access};
+pub use emptying::{may_be_move, queue_to_empty};
+pub use leftovers::Remainder;
+pub use repeats::sets_partner;
 pub use running_script::RunningScript;
 use trial::Trial;
 pub use unchecked_script::UncheckedScript;
@@ -36,6 +38,10 @@ pub use unchecked_script::UncheckedScript;
 pub struct ScriptFailures {
     restrictions: Restrictions,
     stopped: BTreeSet<ChannelName>,
+    /// Whether an earlier run may have left an early grant in the definitions.
+    may_repeat_grants: bool,
+    /// The commands that `restrictions` lacks, because they were going to fail.
+    omitted: BTreeMap<usize, String>,
     /// The failed commands, and the removals of records that are withheld after a failed deletion. A failed `MOVE` counts as run, because it may have begun.
     failed: BTreeSet<usize>,
     /// The commands that restrict access, and have failed or are going to.
@@ -58,6 +64,8 @@ impl ScriptFailures {
         Self {
             restrictions,
             stopped,
+            may_repeat_grants: true,
+            omitted: BTreeMap::new(),
             failed: BTreeSet::new(),
             missed: BTreeSet::new(),
             missed_for_readers: BTreeSet::new(),
@@ -67,6 +75,20 @@ impl ScriptFailures {
             needs_update: false,
             next: 0,
         }
+    }
+
+    /// For a startup script, whose node has checked the [`early_grants`](early_grants()) before each run.
+    #[must_use]
+    pub fn at_startup(restrictions: Restrictions, stopped: BTreeSet<ChannelName>) -> Self {
+        Self {
+            may_repeat_grants: false,
+            ..Self::new(restrictions, stopped)
+        }
+    }
+
+    /// Takes a command that is left out because it would fail. It may have succeeded in an earlier run.
+    pub fn note_omitted(&mut self, position: usize, command: &str) {
+        self.omitted.insert(position, command.to_owned());
     }
 
     /// Takes a command that has failed on `objects`. Returns whether a restriction is missing without it.
@@ -223,19 +245,13 @@ impl ScriptFailures {
             });
             found.values_mut().for_each(|it| *it = refusal(it));
             if found.is_empty() {
-                found = leftovers::unsafe_commands(
-                    &self.restrictions,
-                    &self.stopped,
-                    &script,
-                    &self.remainders,
-                    next,
-                );
+                found = leftovers::unsafe_commands(self, &script);
                 if self.first_for_leftovers.is_none() {
                     self.first_for_leftovers = found.clone().pop_first();
                 }
                 for cause in found.values_mut() {
                     *cause = format!(
-                        "Not run, because {cause}. Check those messages and take them off the queue, and then run the refused commands in order."
+                        "Not run, because {cause}. Check those messages, take them off the queue unless that access is safe, and then run the refused commands in order."
                     );
                 }
             }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use ferrymq_objects::OperatorMessage;
 use ferrymq_types::{QueueName, ReasonCode, mqrccf};
 
-use crate::{Answer, Remainder, Statement, parse};
+use crate::{Answer, Remainder, Statement, may_be_move, parse};
 
 /// Whether a command failed for a cause that is not its own, and may have run.
 #[must_use]
@@ -103,13 +103,6 @@ impl ScriptGuard {
         };
         Some(not_run(text, reason))
     }
-}
-
-/// Whether a command with a syntax error looks like a `MOVE`.
-#[must_use]
-pub fn may_be_move(command: &str) -> bool {
-    let verb = command.split_whitespace().next().unwrap_or_default();
-    verb.eq_ignore_ascii_case("MOVE") || command.to_ascii_uppercase().contains("TOQLOCAL")
 }
 
 pub(crate) fn not_run(text: String, reason: ReasonCode) -> Answer {
@@ -213,6 +206,8 @@ mod tests {
             (vec![(MOVE, unknown, "")], 3),
             (vec![(MOVE, unknown, ""), (LATER[1], unknown, "")], 2),
             (vec![("MOVE QLOCAL(TYPO) TOQLOCAL(B)", unknown, "")], 3),
+            (vec![("MV QL(A) TOQLOCL(B)", mqrccf::COMMAND_FAILED, "")], 3),
+            (vec![("MOV QL(A) TO(B)", mqrccf::COMMAND_FAILED, "")], 3),
             (vec![(MOVE, done, "FMQ9760W")], 2),
             (vec![(MOVE, done, locked.lines[1].as_str())], 2),
             (vec![(MOVE, full, ""), (MOVE, done, "")], 0),

@@ -1,10 +1,10 @@
 //! Scripts of MQSC that are run at each start of a queue manager, so that its definitions can be files that somebody else brings.
 
 mod channels;
+mod early_grants;
 mod failover;
 mod first_start;
 mod moves;
-mod opened_queues;
 mod progress_file;
 pub(crate) mod runner;
 mod skipped_purges;

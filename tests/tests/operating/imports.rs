@@ -393,3 +393,44 @@ fn regression_the_script_of_a_caller_who_may_not_export_does_not_move_leftovers(
     "#;
     assert_has(&shell::run(&Home::new(), script), "kept");
 }
+
+#[test]
+fn regression_neither_a_second_run_nor_a_concurrent_change_hides_an_early_grant() {
+    let script = r#"
+        grant() { echo "SET AUTHREC PROFILE('$1') OBJTYPE(QUEUE) GROUP('$2') AUTHADD(GET)"; }
+        echo "ALTER QMGR AUTHREC(ENABLED); DEFINE QLOCAL('a-1'); DEFINE CHANNEL(APP) CHLTYPE(SVRCONN); $(grant 'V*' g)" >start.mqsc; serve
+        ferrymq put a-1 kept
+        is_stopped() { ferrymq mqsc -e 'DISPLAY CHSTATUS(APP)' | grep 'STATUS(STOPPED)'; }
+        printf '%s\n' 'STOP CHANNEL(APP)' "DEFINE QALIAS(VIA) TARGET('a-1')" "DELETE QLOCAL('a-1')" "DEFINE QLOCAL('a-1')" 'START CHANNEL(APP)' >script
+        for command in 'mqsc -f' 'config import --from ibm'; do
+            for run in 1 2; do
+                ferrymq $command script | grep FMQ8317E
+                is_stopped
+            done
+            ferrymq mqsc -e 'DELETE QALIAS(VIA); START CHANNEL(APP)'
+        done
+
+        {
+            echo 'STOP CHANNEL(APP)'; eventually is_stopped >&2
+            ferrymq mqsc -e "$(grant a-1 readers)" >&2
+            echo "CLAER QLOCAL('a-1'); START CHANNEL(APP)"
+        } | ferrymq mqsc | grep AMQ8018I
+        {
+            echo 'STOP CHANNEL(APP)'; grant a-1 newcomers
+            eventually 'ferrymq config export | grep newcomers' >&2
+            ferrymq mqsc -e 'DEFINE QLOCAL(THEIRS)' >&2
+            tail -3 script
+        } | ferrymq mqsc | grep FMQ8317E
+        is_stopped
+
+        { echo "MV QLOCAL('a-1') TOQLOCAL(THEIRS)"; grant a-1 others; } >script
+        for command in 'mqsc -f' 'config import --from ibm'; do
+            ferrymq $command script | grep FMQ8317E
+        done
+        ferrymq get a-1
+    "#;
+    assert_has(
+        &shell::run(&Home::new(), &format!("{NODE}{script}")),
+        "kept",
+    );
+}

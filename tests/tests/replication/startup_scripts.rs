@@ -119,3 +119,40 @@ async fn regression_scripts_that_waited_for_a_takeover_discard_no_messages() {
     assert!(!group.run(3, "config export").contains("SHOP"));
     assert_eq!(group.numbers("Q").await, [0, 1, 2]);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn regression_a_replica_makes_no_early_grant_while_access_is_suspended() {
+    let mut group = Group::start_for_elections().await;
+    group.put_all("Q", 0..2).await;
+    let script = group.nodes.path("start.mqsc");
+    group
+        .nodes
+        .configure(3, "autoconfig", &format!("mqsc = ['{}']", script.display()));
+    let [grant, moving] = [
+        "ALTER QLOCAL(Q) BOQNAME(FAR)",
+        "MOVE QLOCAL(Q) TOQLOCAL(NEW)",
+    ];
+    for (middle, id, text, queue) in [
+        (
+            [grant, moving],
+            "FMQ9048W",
+            "could leave messages on Q while failed or expired messages",
+            "Q",
+        ),
+        ([moving, grant], "FMQ9049I", "QM1", "NEW"),
+    ] {
+        let commands = format!(
+            "DEFINE QLOCAL(NEW)\nDEFINE QLOCAL(X) USAGE(XMITQ)\nDEFINE QREMOTE(FAR) RNAME(BAD) RQMNAME(X)\nALTER QLOCAL(Q) GET(DISABLED)\n{}\nALTER QLOCAL(Q) GET(ENABLED)",
+            middle.join("\n")
+        );
+        std::fs::write(&script, commands).unwrap();
+        group.terminate(3);
+        group.declare_fault(1, &["FMQ9113W", "FMQ9111E", "FMQ9048W"]);
+        group.restart(3);
+        group.in_sync().await;
+        group.switch_to(3).await;
+        assert_has(&group.nodes.wait_logged(3, id).await, text);
+        assert_eq!(group.numbers(queue).await, [0, 1]);
+        group.switch_to(1).await;
+    }
+}

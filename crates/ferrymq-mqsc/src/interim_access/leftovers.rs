@@ -68,7 +68,7 @@ impl InterimAccess<'_> {
                 queue,
                 targets,
             )
-            .then(|| format!("channel {name} could send them to another partner"))
+            .then(|| format!("channel {name} could send the messages to another partner"))
         })
     }
 
@@ -127,38 +127,19 @@ impl InterimAccess<'_> {
         [previous, state]: [&QueueManager; 2],
         queue: &QueueName,
     ) -> bool {
-        let (rest, place) = (
-            ChannelName::new(REST_PROFILE).ok(),
-            Place::Queue(queue.clone()),
-        );
-        let own = (
-            AuthorityObject::QueueManager,
-            QUEUE_MANAGER_PROFILE.to_owned(),
-        );
-        let connects = |objects: &QueueManager, entity: &Entity| {
-            allowed(objects, entity, &own).contains(&Authority::Connect)
-        };
-        state
-            .channels
-            .keys()
-            .chain(&rest)
-            .any(|it| admits_more([previous, state], it))
-            || entities(state)
-                .iter()
-                .any(|it| connects(state, it) && !connects(previous, it))
+        let place = Place::Queue(queue.clone());
+        admits_more_callers([previous, state])
             || !self
                 .readers(state, &place)
                 .is_subset(&self.readers(previous, &place))
     }
 
-    /// Describes a new way to connect, if `queue` has a reader who was not meant to get its messages.
-    pub(crate) fn new_caller_for_leftovers(
+    /// Whether applications can connect that could not before the script.
+    pub(crate) fn has_new_caller(
         &self,
         step: usize,
         [previous, state]: [&QueueManager; 2],
-        queue: &QueueName,
-        targets: &BTreeSet<Place>,
-    ) -> Option<String> {
+    ) -> bool {
         let rest = ChannelName::new(REST_PROFILE).ok();
         let is_opened = |name: &ChannelName| {
             self.channels
@@ -168,13 +149,24 @@ impl InterimAccess<'_> {
                 && admits_more([previous, state], name)
         };
         let mut gains = self.objects.than_before.since(step);
-        if !(state.channels.keys().chain(&rest).any(is_opened)
-            || gains.any(|(_, it, _)| matches!(it, Some((_, Authority::Connect)))))
-        {
-            return None;
-        }
-        self.has_other_reader(state, queue, targets)
-            .then(|| "more applications could connect and read them".to_owned())
+        state.channels.keys().chain(&rest).any(is_opened)
+            || gains.any(|(_, it, _)| matches!(it, Some((_, Authority::Connect))))
+    }
+
+    /// Adds the places that messages reach if they fail or expire on the `targets`.
+    pub(crate) fn with_failure_routes(&self, targets: &BTreeSet<Place>) -> BTreeSet<Place> {
+        let further = targets
+            .iter()
+            .filter_map(Place::queue)
+            .flat_map(|it| failure_ends(self.after, it));
+        further.chain(targets.iter().cloned()).collect()
+    }
+
+    /// Whether messages go on from `place` to subscribers or to another queue manager.
+    pub(crate) fn is_outbound(&self, place: &Place) -> bool {
+        place
+            .queue()
+            .is_none_or(|it| usage(self.after, it) == Some(Usage::Transmission))
     }
 
     /// Describes a new way in which messages that fail or expire on `queue` would reach others.
@@ -185,20 +177,8 @@ impl InterimAccess<'_> {
         queue: &QueueName,
         targets: &BTreeSet<Place>,
     ) -> Option<String> {
-        let ends = |objects, queue| {
-            BTreeSet::from_iter(
-                failure_traffic(queue)
-                    .iter()
-                    .flat_map(|it| it.route(objects).ends),
-            )
-        };
-        // They could also have failed on their targets.
-        let further = targets
-            .iter()
-            .filter_map(Place::queue)
-            .flat_map(|it| ends(self.after, it));
-        let targets = &BTreeSet::from_iter(further.chain(targets.iter().cloned()));
-        let current = ends(state, queue);
+        let targets = &self.with_failure_routes(targets);
+        let current = failure_ends(state, queue);
         let mut others = current
             .difference(targets)
             .filter_map(Place::queue)
@@ -229,33 +209,23 @@ impl InterimAccess<'_> {
                         || (is_restored && could_read(it, end))
                         || self.reads_any(it, Authority::Browse, targets)
                 };
-                let leaves = end
-                    .queue()
-                    .is_none_or(|it| usage(self.after, it) == Some(Usage::Transmission));
                 let mut readers = [state, self.after]
                     .into_iter()
                     .flat_map(|it| self.readers(it, end));
-                (leaves && !is_restored) || readers.any(|it| !is_meant(&it))
+                (self.is_outbound(end) && !is_restored) || readers.any(|it| !is_meant(&it))
             })
         });
         if has_new_reader || exposes {
-            return Some("they could reach other readers if they fail or expire".to_owned());
+            return Some("failed or expired messages could reach other readers".to_owned());
         }
-        let is_served = |objects: &QueueManager| {
-            let service = objects
-                .queues
-                .get(queue)
-                .and_then(|it| it.setting("DLQSVC"));
-            match usage(objects, queue) {
-                Some(Usage::Backout) => service.is_some_and(|it| it.as_str() == Some("YES")),
-                other => other == Some(Usage::DeadLetter),
-            }
-        };
+        let is_served = |objects| follows_dead_letter_rules(objects, queue);
         let mut rules = state.dead_letter_rules.iter().filter(|_| is_served(state));
         let (name, _) = rules.find(|(name, it)| {
             !is_served(previous) || previous.dead_letter_rules.get(*name) != Some(it)
         })?;
-        Some(format!("dead-letter rule {name} could send them on"))
+        Some(format!(
+            "dead-letter rule {name} could forward the messages"
+        ))
     }
 
     fn readers(&self, objects: &QueueManager, place: &Place) -> BTreeSet<Entity> {
@@ -271,27 +241,69 @@ impl InterimAccess<'_> {
     }
 }
 
-/// Whether an attribute of the object `key` keeps applications from reading `queue` through it. `None` if it is no way to that queue.
-pub(crate) fn is_inhibited(
+/// The attributes of the object `key` that keep messages from leaving `queue` through it. `None` if it is no way to that queue.
+pub(crate) fn inhibitions(
     objects: &QueueManager,
     key: &DefinitionKey,
     queue: &QueueName,
-) -> Option<bool> {
+) -> Option<BTreeSet<&'static str>> {
     if let DefinitionKey::Object(ObjectClass::Channel, name) = key {
         let name = ChannelName::new(name)
             .ok()
             .filter(|it| serves_applications(objects, it))?;
         let channel = objects.channels.get(&name)?;
+        let limits = ["MAXINST", "MAXINSTC"].into_iter();
         return Some(
-            ["MAXINST", "MAXINSTC"]
-                .iter()
-                .any(|it| channel.setting(it) == Some(AttributeValue::Number(0))),
+            limits
+                .filter(|it| channel.setting(it) == Some(AttributeValue::Number(0)))
+                .collect(),
         );
     }
     let name = queue_name(key).filter(|it| {
         Place::read_through(objects, it).is_some_and(|it| it.queue() == Some(queue))
     })?;
-    Some(objects.queues.get(&name)?.setting("GET")?.as_str()? == "DISABLED")
+    let object = objects.queues.get(&name)?;
+    let mut found =
+        BTreeSet::from_iter((object.setting("GET")?.as_str()? == "DISABLED").then_some("GET"));
+    // The trigger starts its sender.
+    if usage(objects, &name) == Some(Usage::Transmission)
+        && object.setting("TRIGGER") == Some(AttributeValue::Flag(false))
+    {
+        found.insert("TRIGGER");
+    }
+    Some(found)
+}
+
+/// The [`inhibitions`] that only the first of the `states` has.
+pub(crate) fn lifted_inhibitions(
+    states: [&QueueManager; 2],
+    key: &DefinitionKey,
+    queue: &QueueName,
+) -> BTreeSet<&'static str> {
+    let [old, new] = states.map(|it| inhibitions(it, key, queue));
+    old.zip(new)
+        .map(|(old, new)| old.difference(&new).copied().collect())
+        .unwrap_or_default()
+}
+
+/// Whether more applications can connect, even if they could before the script.
+pub(crate) fn admits_more_callers([previous, state]: [&QueueManager; 2]) -> bool {
+    let rest = ChannelName::new(REST_PROFILE).ok();
+    let own = (
+        AuthorityObject::QueueManager,
+        QUEUE_MANAGER_PROFILE.to_owned(),
+    );
+    let connects = |objects: &QueueManager, entity: &Entity| {
+        allowed(objects, entity, &own).contains(&Authority::Connect)
+    };
+    state
+        .channels
+        .keys()
+        .chain(&rest)
+        .any(|it| admits_more([previous, state], it))
+        || entities(state)
+            .iter()
+            .any(|it| connects(state, it) && !connects(previous, it))
 }
 
 fn admits_more([previous, state]: [&QueueManager; 2], channel: &ChannelName) -> bool {
@@ -301,7 +313,25 @@ fn admits_more([previous, state]: [&QueueManager; 2], channel: &ChannelName) -> 
         })
 }
 
-fn failure_traffic(queue: &QueueName) -> [Traffic; 4] {
+pub(crate) fn follows_dead_letter_rules(objects: &QueueManager, queue: &QueueName) -> bool {
+    let service = objects
+        .queues
+        .get(queue)
+        .and_then(|it| it.setting("DLQSVC"));
+    match usage(objects, queue) {
+        Some(Usage::Backout) => service.is_some_and(|it| it.as_str() == Some("YES")),
+        other => other == Some(Usage::DeadLetter),
+    }
+}
+
+fn failure_ends(objects: &QueueManager, queue: &QueueName) -> BTreeSet<Place> {
+    failure_traffic(queue)
+        .iter()
+        .flat_map(|it| it.route(objects).ends)
+        .collect()
+}
+
+pub(crate) fn failure_traffic(queue: &QueueName) -> [Traffic; 4] {
     [
         Traffic::Backouts(queue.clone()),
         Traffic::Failed(queue.to_string()),

@@ -79,7 +79,7 @@ impl InterimAccess<'_> {
     }
 
     /// The names through which a get reaches `queue`, as they are stored.
-    pub(super) fn names_for_reading(
+    pub(crate) fn names_for_reading(
         &self,
         objects: &QueueManager,
         queue: &QueueName,

@@ -21,6 +21,15 @@ pub fn queue_to_empty(command: &str) -> Option<QueueName> {
     emptying(command).map(|(queue, _)| queue)
 }
 
+/// Whether a command with a syntax error looks like a `MOVE`, even if its source cannot be read.
+#[must_use]
+pub fn may_be_move(command: &str) -> bool {
+    let verb = command.split_whitespace().next().unwrap_or_default();
+    verb.eq_ignore_ascii_case("MOVE")
+        || command.to_ascii_uppercase().contains("TOQLOCAL")
+        || matches!(guess(command), Some((_, Method::Move)))
+}
+
 pub(super) fn emptying(command: &str) -> Option<(QueueName, Method)> {
     match parse(command) {
         Ok(Statement::MoveQueue { from, .. }) => Some((from, Method::Move)),
@@ -62,20 +71,23 @@ fn guess(command: &str) -> Option<(QueueName, Method)> {
             .iter()
             .any(|it| damerau_levenshtein(&word.to_ascii_uppercase(), it) <= 1)
     };
+    let is_known = verb(words.first()?).is_some();
     // A stray `+` may have joined it to the previous command.
-    let starts = if verb(words.first()?).is_some() {
-        words.len()
-    } else {
-        1
+    let starts = if is_known { words.len() } else { 1 };
+    let has = |keyword| words.iter().any(|it| is_like(it, &[keyword]));
+    let queue = |noun: &str, name: &str| {
+        let is_queue = !["QA", "QM", "QR"].iter().any(|it| noun.starts_with(it))
+            && (noun.starts_with('Q') || is_like(noun, &["QLOCAL", "QL"]));
+        QueueName::new(name).ok().filter(|_| is_queue)
     };
-    words.windows(3).take(starts).find_map(|it| {
+    let by_verb = words.windows(3).take(starts).find_map(|it| {
         let [verb, noun, name] = it.first_chunk()?;
         let method = if is_like(verb, &["MOVE"]) {
             Method::Move
         } else if is_like(verb, &["CLEAR", "PURGE"]) || verb == "CLR" {
             Method::Purge
         } else if is_like(verb, &["DELETE"]) || verb == "DEL" {
-            if words.iter().any(|it| is_like(it, &["PURGE"])) {
+            if has("PURGE") {
                 Method::Purge
             } else {
                 Method::Delete
@@ -83,9 +95,17 @@ fn guess(command: &str) -> Option<(QueueName, Method)> {
         } else {
             return None;
         };
-        let is_queue = !["QA", "QM", "QR"].iter().any(|it| noun.starts_with(it))
-            && (noun.starts_with('Q') || is_like(noun, &["QLOCAL", "QL"]));
-        Some((QueueName::new(name).ok().filter(|_| is_queue)?, method))
+        Some((queue(noun, name)?, method))
+    });
+    // The verb is wrong or missing.
+    by_verb.or_else(|| {
+        let method = if has("TOQLOCAL") {
+            Method::Move
+        } else {
+            (has("PURGE") && !is_known).then_some(Method::Purge)?
+        };
+        let mut pairs = words.iter().zip(words.iter().skip(1)).take(2);
+        Some((pairs.find_map(|(noun, name)| queue(noun, name))?, method))
     })
 }
 
@@ -116,6 +136,8 @@ mod tests {
             "claer ql(a)",
             "CLEAR QLOCAL A",
             "PURGE QUEUE(A)",
+            "DROP QLOCAL(A) PURGE",
+            "QLOCAL(A) PURGE",
             "DEFINE QL(B) CLEAR QL(A)",
         ] {
             assert_eq!(
@@ -124,7 +146,17 @@ mod tests {
                 "{command}"
             );
         }
+        for verb in ["MV", "TRANSFER", "ALTER", ""] {
+            let command = format!("{verb} QLOCAL(A) TOQLOCAL(B)");
+            assert_eq!(
+                emptying(&command),
+                Some(("A".parse().unwrap(), Method::Move)),
+                "{command}"
+            );
+        }
         for command in [
+            "REM MOVE QL(A) TOQLOCAL(B)",
+            "DEFINE QL(A) DESCR('Purge daily') WRONG",
             "# CLEAR QL(A)",
             "REM CLEAR QL(A)",
             "DELETE QALIAS(A) WRONG",

@@ -1,13 +1,15 @@
 //! Protects leftovers: the messages that remain on a queue which a script has tried to empty.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use ferrymq_types::{ChannelName, QueueName};
+use ferrymq_types::QueueName;
 
+use super::ScriptFailures;
 use super::emptying::emptying;
-use super::tracker::{Tracker, readdressed_channel};
+use super::repeats::Repeats;
+use super::tracker::Tracker;
 use crate::routes::is_local;
-use crate::{Restrictions, Statement, parse};
+use crate::{Statement, parse};
 
 /// What remains on a queue after a command that was to empty it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,25 +38,17 @@ impl Remainder {
     }
 }
 
-/// Whether a command may give a transmission queue another partner.
-#[must_use]
-pub fn sets_partner(statement: &Statement) -> bool {
-    readdressed_channel(statement).is_some()
-}
-
 /// The commands that were to empty a queue, as the script has them, and their known results, by position.
 pub(super) type Remainders = BTreeMap<usize, (String, Remainder)>;
 
-/// The commands from `next` on that would expose or misdirect leftovers, each with the cause.
+/// The remaining commands that would expose or misdirect leftovers, each with the cause.
 ///
 /// `script` has the commands that have run or are going to. Those without a remainder are expected to succeed.
 pub(super) fn unsafe_commands(
-    restrictions: &Restrictions,
-    stopped: &BTreeSet<ChannelName>,
+    failures: &ScriptFailures,
     script: &BTreeMap<usize, Statement>,
-    remainders: &Remainders,
-    next: usize,
 ) -> BTreeMap<usize, String> {
+    let (restrictions, remainders) = (&failures.restrictions, &failures.remainders);
     let (mut state, intended) = (restrictions.before().clone(), restrictions.intended());
     let before = restrictions.before().queue_manager();
     let written =
@@ -74,8 +68,10 @@ pub(super) fn unsafe_commands(
         Tracker::new(before, intended, commands.iter().copied()),
         BTreeMap::new(),
     );
+    let mut repeats = Repeats::new(&failures.stopped, failures.may_repeat_grants);
     for statement in restrictions.earlier().iter().flat_map(|it| parse(it)) {
-        tracker.note_earlier(before, &statement);
+        tracker.note_target(before, &statement);
+        repeats.note(statement);
     }
     for (position, command) in commands.into_iter().enumerate() {
         let emptied = emptying(command);
@@ -86,7 +82,7 @@ pub(super) fn unsafe_commands(
             tracker.follow(position, states[1], statement);
             let is_moved_later =
                 |queue: &QueueName| last_moved.get(queue).is_some_and(|it| **it > position);
-            if position >= next
+            if position >= failures.next
                 && has_run
                 && let Some(text) = tracker
                     .exposure(
@@ -94,7 +90,7 @@ pub(super) fn unsafe_commands(
                         states,
                         statement,
                         emptied.as_ref().map(|(it, _)| it),
-                        stopped,
+                        &repeats,
                     )
                     .or_else(|| tracker.misdirection(states[1], statement, is_moved_later))
             {
@@ -108,6 +104,9 @@ pub(super) fn unsafe_commands(
         } else if let Ok(statement) = parse(command) {
             tracker.note_refused(state.queue_manager(), &statement);
         }
+        if let Ok(statement) = parse(failures.omitted.get(&position).unwrap_or(command)) {
+            repeats.note(statement);
+        }
         let Some((queue, method)) = emptied else {
             continue;
         };
@@ -120,7 +119,8 @@ pub(super) fn unsafe_commands(
             None if is_withheld && is_local(objects, &queue) => Remainder::Here,
             None => Remainder::Nothing,
         };
-        tracker.note_remainder(position, objects, (queue, method), remainder);
+        tracker.note_remainder(position, objects, (queue.clone(), method), remainder);
+        tracker.note_repeats(objects, &queue, &repeats);
     }
     found
 }

@@ -1,94 +1,18 @@
-//! Follows leftovers through the commands of a script, and has the rules that protect them.
+//! Follows leftovers through the commands of a script.
+
+mod rules;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_objects::QueueManager;
-use ferrymq_types::{ChannelName, QueueName};
+use ferrymq_types::QueueName;
 
 use super::emptying::{Method, queue_to_empty};
 use super::leftovers::Remainder;
-use crate::admission::serves_applications;
-use crate::interim_access::is_inhibited;
-use crate::routes::{Place, Route, is_local, sent_queue};
+use super::repeats::Repeats;
+use crate::routes::{Place, Route, is_local};
 use crate::{InterimAccess, Statement, parse};
-
-/// What the script meant to do with leftovers.
-#[derive(PartialEq)]
-enum Intent {
-    /// The places that they were to reach.
-    Move(BTreeSet<Place>),
-    Discard,
-    /// A `DELETE` without `PURGE` leaves messages to their readers.
-    Keep,
-}
-
-struct Leftover {
-    intent: Intent,
-    is_here: bool,
-    /// A later `MOVE` from the queue is meant for them.
-    may_move: bool,
-    /// The other queues from which the script has moved them here.
-    origins: BTreeSet<QueueName>,
-    /// Whether the script had opened the queue when it tried to empty it.
-    was_opened: bool,
-}
-
-impl Leftover {
-    fn cause(&self, queue: &QueueName, effect: &str) -> String {
-        let place = if self.is_here {
-            ""
-        } else {
-            " on other members of the uniform cluster"
-        };
-        format!("an earlier command may have left messages on {queue}{place}, and {effect}")
-    }
-
-    const fn targets(&self) -> &BTreeSet<Place> {
-        match &self.intent {
-            Intent::Move(places) => places,
-            Intent::Discard | Intent::Keep => const { &BTreeSet::new() },
-        }
-    }
-
-    /// No command has tried to take these messages from their readers.
-    fn readers_stay(&self) -> bool {
-        self.intent == Intent::Keep || !self.is_here
-    }
-
-    /// Describes access that the second of the `states` gives, but not the first. The command at `position` is the first between them.
-    fn new_access(
-        &self,
-        access: &mut InterimAccess<'_>,
-        position: usize,
-        states: [&QueueManager; 2],
-        queue: &QueueName,
-    ) -> Option<String> {
-        let targets = self.targets();
-        let mut effect =
-            access.new_reader_of_leftovers(position, states, queue, targets, self.readers_stay());
-        if effect.is_none() && !self.readers_stay() {
-            effect = access.new_caller_for_leftovers(position, states, queue, targets);
-        }
-        if effect.is_none() && self.intent != Intent::Keep {
-            effect = access.new_route_for_leftovers(position, states, queue, targets);
-        }
-        effect
-    }
-
-    /// Describes access that the script has given so far.
-    fn access_since_start(
-        &self,
-        access: &mut InterimAccess<'_>,
-        [before, state]: [&QueueManager; 2],
-        queue: &QueueName,
-    ) -> Option<String> {
-        let moved = self
-            .origins
-            .iter()
-            .find_map(|it| access.new_reader_after_move(state, [it, queue], self.targets()));
-        moved.or_else(|| self.new_access(access, 0, [before, state], queue))
-    }
-}
+use rules::{Intent, Leftover};
 
 /// The effects of the commands so far on messages.
 pub(super) struct Tracker<'a> {
@@ -101,7 +25,6 @@ pub(super) struct Tracker<'a> {
     targets: BTreeMap<QueueName, BTreeSet<Place>>,
     /// The queues whose messages have been moved to each queue since it was last empty.
     origins: BTreeMap<QueueName, BTreeSet<QueueName>>,
-    readdressed: BTreeSet<String>,
 }
 
 impl<'a> Tracker<'a> {
@@ -138,7 +61,6 @@ impl<'a> Tracker<'a> {
             leftovers: BTreeMap::new(),
             targets: BTreeMap::new(),
             origins: BTreeMap::new(),
-            readdressed: BTreeSet::new(),
         }
     }
 
@@ -148,10 +70,8 @@ impl<'a> Tracker<'a> {
         self.access.follow(position, state, key.as_slice());
     }
 
-    /// Takes a command whose effect on the definitions is already known.
-    pub(super) fn note_earlier(&mut self, state: &QueueManager, statement: &Statement) {
-        self.readdressed
-            .extend(readdressed_channel(statement).cloned());
+    /// Records where a `MOVE` leads. Other commands are ignored.
+    pub(super) fn note_target(&mut self, state: &QueueManager, statement: &Statement) {
         let Statement::MoveQueue { from, to, .. } = statement else {
             return;
         };
@@ -176,7 +96,7 @@ impl<'a> Tracker<'a> {
         state: &QueueManager,
         statement: &Statement,
     ) {
-        self.note_earlier(state, statement);
+        self.note_target(state, statement);
         let Statement::MoveQueue { from, to, .. } = statement else {
             return;
         };
@@ -255,23 +175,45 @@ impl<'a> Tracker<'a> {
             is_here: remainder == Remainder::Here,
             may_move,
             origins: self.origins.get(&queue).cloned().unwrap_or_default(),
-            was_opened: false,
+            has_early_grant: false,
+            may_have_early_grant: false,
+            senders: BTreeSet::new(),
         };
-        leftover.was_opened = leftover
+        leftover.has_early_grant = leftover
             .access_since_start(&mut self.access, [self.before, state], &queue)
             .is_some();
         self.leftovers.insert(queue, leftover);
     }
 
-    /// Describes the access to the leftovers of `queue`, if the script opened it before it tried to empty it.
-    pub(super) fn early_access(
+    /// Follows [`Self::note_remainder`], with the commands up to that one.
+    pub(super) fn note_repeats(
+        &mut self,
+        state: &QueueManager,
+        queue: &QueueName,
+        repeats: &Repeats<'_>,
+    ) {
+        let Some(it) = self.leftovers.get_mut(queue) else {
+            return;
+        };
+        it.may_have_early_grant = repeats.may_repeat_grants()
+            && (repeats.may_add_reader(&self.access, state, queue, it.targets())
+                || (it.intent != Intent::Keep
+                    && repeats.may_add_route(&self.access, state, queue, it.targets())));
+        // The senders of a single copy can run even while an early grant keeps it from serving.
+        if repeats.may_repeat_grants() || !it.readers_stay() {
+            it.senders = repeats.senders(state, queue);
+        }
+    }
+
+    /// Describes the access to the leftovers of `queue` that remains of an early grant.
+    pub(super) fn early_grant(
         &mut self,
         state: &QueueManager,
         queue: &QueueName,
     ) -> Option<String> {
         self.leftovers
             .get(queue)
-            .filter(|it| it.was_opened)?
+            .filter(|it| it.has_early_grant)?
             .access_since_start(&mut self.access, [self.before, state], queue)
     }
 
@@ -282,46 +224,31 @@ impl<'a> Tracker<'a> {
         states: [&QueueManager; 2],
         statement: &Statement,
         emptied: Option<&QueueName>,
-        stopped: &BTreeSet<ChannelName>,
+        repeats: &Repeats<'_>,
     ) -> Option<String> {
-        let ([previous, state], access) = (states, &mut self.access);
+        let (before, [_, state], access) = (self.before, states, &mut self.access);
         let key = statement.action().and_then(|it| it.key());
         let mut others = self.leftovers.iter().filter(|(it, _)| Some(*it) != emptied);
         others.find_map(|(queue, it)| {
-            let (resumes, was_closed) = if let Statement::StartChannel { name, .. } = statement {
-                let admits = it.is_here
-                    && state.channels.contains_key(name)
-                    && serves_applications(state, name);
-                let redirects = it.is_here
-                    && access.has_new_partner([self.before, state], name, queue, it.targets());
-                (admits || redirects, admits && stopped.contains(name))
+            let resumption = if let Statement::StartChannel { name, .. } = statement {
+                it.is_here
+                    .then(|| it.resumed_by_start(access, [before, state], name, queue, repeats))?
             } else {
                 let key = key.as_ref()?;
                 if let Some(effect) = it.new_access(access, position, states, queue) {
                     return Some(it.cause(queue, &format!("after this one {effect}")));
                 }
-                let enables = is_inhibited(previous, key, queue) == Some(true)
-                    && is_inhibited(state, key, queue) == Some(false);
-                (
-                    enables || (it.was_opened && access.widens_access(states, queue)),
-                    enables && is_inhibited(self.before, key, queue) == Some(true),
-                )
+                let mut found = it.resumed_by_attribute(before, states, key, queue);
+                found.is_any |= it.has_early_grant && access.widens_access(states, queue);
+                found.admits |= it.may_have_early_grant && access.has_new_caller(position, states);
+                found
             };
-            if resumes
-                && it.was_opened
-                && let Some(effect) = it.access_since_start(access, [self.before, state], queue)
-            {
-                return Some(it.cause(queue, &format!("this one resumes access while {effect}")));
-            }
-            // An earlier run of the script may have made the grant.
-            (was_closed
-                && it.intent != Intent::Keep
-                && access.has_other_reader(state, queue, it.targets()))
-            .then(|| it.cause(queue, "this one would release them to its readers"))
+            let effect = it.effect_of(&resumption, access, [before, state], queue)?;
+            Some(it.cause(queue, &effect))
         })
     }
 
-    /// Why a command that changes no definition must not run. `is_moved_later` finds the sources of later moves.
+    /// Why a `MOVE` must not run. `is_moved_later` finds the sources of later moves.
     pub(super) fn misdirection(
         &self,
         state: &QueueManager,
@@ -333,55 +260,23 @@ impl<'a> Tracker<'a> {
                 .get(queue)
                 .filter(|it| it.is_here && it.intent != Intent::Keep)
         };
-        if let Statement::MoveQueue { from, to, .. } = statement {
-            if let Some(it) = here(from).filter(|it| !it.may_move) {
-                return Some(it.cause(from, &format!("they would go to {to}")));
-            }
-            // That later MOVE would be refused, and strand these messages too.
-            let places = Route::of(state, to).places(state);
-            let mut passed = places
-                .iter()
-                .filter_map(Place::queue)
-                .filter(|it| is_moved_later(it));
-            passed.find_map(|it| {
-                Some(here(it)?.cause(
-                    it,
-                    &format!("a later MOVE would take them along with those of {from}"),
-                ))
-            })
-        } else if let Statement::StartChannel { name, .. } = statement {
-            // Even an unchanged value counts, because an earlier run of the script may have changed it.
-            let queue =
-                sent_queue(state, name).filter(|_| self.readdressed.contains(name.as_str()))?;
-            Some(here(&queue)?.cause(
-                &queue,
-                &format!("channel {name} would send them to the partner that this script sets"),
-            ))
-        } else {
-            None
+        let Statement::MoveQueue { from, to, .. } = statement else {
+            return None;
+        };
+        if let Some(it) = here(from).filter(|it| !it.may_move) {
+            return Some(it.cause(from, &format!("they would go to {to}")));
         }
-    }
-}
-
-pub(super) fn readdressed_channel(statement: &Statement) -> Option<&String> {
-    let (Statement::Define {
-        kind,
-        name,
-        attributes,
-        ..
-    }
-    | Statement::Alter {
-        kind,
-        name,
-        attributes,
-        ..
-    }) = statement
-    else {
-        return None;
-    };
-    (kind.is_channel()
-        && ["CONNAME", "XMITQ"]
+        // That later MOVE would be refused, and strand these messages too.
+        let places = Route::of(state, to).places(state);
+        let mut passed = places
             .iter()
-            .any(|it| attributes.get(it).is_some()))
-    .then_some(name)
+            .filter_map(Place::queue)
+            .filter(|it| is_moved_later(it));
+        passed.find_map(|it| {
+            Some(here(it)?.cause(
+                it,
+                &format!("a later MOVE would take them along with those of {from}"),
+            ))
+        })
+    }
 }

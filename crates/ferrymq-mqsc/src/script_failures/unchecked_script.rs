@@ -62,7 +62,7 @@ fn needs_check(statement: &Statement, leftovers: &BTreeSet<QueueName>) -> bool {
         ..
     } = statement
     {
-        ["BOQNAME", "BOTHRESH", "DLQSVC", "GET", "USAGE"]
+        ["BOQNAME", "BOTHRESH", "DLQSVC", "GET", "TRIGGER", "USAGE"]
             .iter()
             .any(|it| attributes.get(it).is_some())
     } else if let Statement::Delete { kind, .. } = statement {

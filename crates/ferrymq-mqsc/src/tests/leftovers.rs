@@ -2,18 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use ferrymq_types::{QueueName, ReasonCode};
+use ferrymq_types::{ChannelName, QueueName, ReasonCode};
 use proptest::prelude::Rng as _;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 
 use super::interim_access::reachable;
 use super::unpurged::{base, filled};
 use crate::{
-    Rehearsal, Remainder, Restrictions, RunningScript, ScriptFailures, Statement, opened_queues,
-    parse, purged_queue, queue_to_empty,
+    Rehearsal, Remainder, Restrictions, RunningScript, ScriptFailures, Statement, early_grants,
+    parse, purged_queue, queue_to_empty, resumes_access,
 };
 
-/// `!` fails, `~` moves only some messages, and `-` is withheld. `+Q` lets Eve get from `Q`.
+/// `!` fails, `~` moves only some messages, `^` leaves those on other members, and `-` is withheld. `+Q` lets Eve get from `Q`.
 const CASES: &str = "\
 ~MOVE QL(PAY.EU) TOQLOCAL(EMPTY);!CLEAR QL(PAY.EU);-+PAY.EU;DEFINE SUB(S) TOPICSTR('s') DEST(OWN);+OPEN
 !MOVE QL(PAY.EU) TOQLOCAL(EMPTY);-+IN;-+PAY.*;!CLEAR QL(PAY.EU);-MOVE QL(PAY.EU) TOQLOCAL(OPEN)
@@ -48,6 +48,11 @@ STOP CHANNEL(OUT);ALTER CHANNEL(OUT) CHLTYPE(SDR) CONNAME('b');DELETE QL(X);DEFI
 STOP CHANNEL(OUT);ALTER CHANNEL(OUT) CHLTYPE(SDR) CONNAME('a');+X;DELETE QL(X);START CHANNEL(OUT)
 DELETE AUTHREC PROFILE(OWN) #;DEFINE CHANNEL(B) CHLTYPE(SVRCONN);!CLEAR QL(OWN);-+OWN
 DELETE QL(PAY.EU);DEFINE QL(PAY.EU);-+PAY.EU
++OPEN;DELETE QL(OWN);DEFINE QL(OWN);+OWN;DEFINE CHANNEL(STOPPED) CHLTYPE(SVRCONN);START CHANNEL(STOPPED)
+ALTER QMGR AUTHREC(ENABLED);SET AUTHREC PROFILE(OWN) # AUTHADD(PUT);^CLEAR QL(OWN);+OWN;DEFINE CHANNEL(B) CHLTYPE(SVRCONN)
+STOP CHANNEL(A);+OWN;DELETE QL(OWN);DEFINE CHANNEL(A) CHLTYPE(SVRCONN) REPLACE;START CHANNEL(A)
+STOP CHANNEL(OUT);!CLEAR QL(X);ALTER CHANNEL(OUT) CHLTYPE(SDR) CONNAME('a');START CHANNEL(OUT)
+MV QL(PAY.EU) TOQLOCAL(EMPTY);-+PAY.EU
 DELETE QL(OWN);DEFINE CHANNEL(B) CHLTYPE(SVRCONN);MOVE QL(OWN) TOQLOCAL(OPEN)
 !DELETE QL(OWN) PURGE;-DEFINE CHANNEL(B) CHLTYPE(SVRCONN);-SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('eve') AUTHADD(CONNECT)
 DEFINE CHANNEL(B) CHLTYPE(SVRCONN) MCAUSER('bob');!CLEAR QL(OWN);-ALTER CHANNEL(B) CHLTYPE(SVRCONN) MCAUSER('eve')
@@ -56,6 +61,27 @@ DELETE AUTHREC PROFILE(OPEN) #;MOVE QL(PAY.EU) TOQLOCAL(OPEN);!CLEAR QL(OPEN);-+
 STOP CHANNEL(OUT);!CLEAR QL(X);-ALTER CHANNEL(OUT) CHLTYPE(SDR) CONNAME('b');-MOVE QL(PAY.EU) TOQLOCAL(X) TYPE(ADD);-+PAY.EU
 STOP CHANNEL(OUT);ALTER CHANNEL(OUT) CHLTYPE(SDR) CONNAME('b');!CLEAR QL(X);-START CHANNEL(OUT)
 STOP CHANNEL(OUT);!CLEAR QL(X);ALTER CHANNEL(OUT) CHLTYPE(SDR) HBINT(1);START CHANNEL(OUT)";
+
+const CONNECT: &str = "SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('eve') AUTHADD(CONNECT)";
+
+/// The ways to suspend and resume the access of applications to the queue `$`.
+const SUSPENSIONS: [(&str, &str); 6] = [
+    ("STOP CHANNEL(A)", "START CHANNEL(A)"),
+    (
+        "ALTER QL(PAY.EU) GET(DISABLED);ALTER QL(OPEN) GET(DISABLED)",
+        "ALTER QL($) GET(ENABLED)",
+    ),
+    (
+        "ALTER CHANNEL(A) CHLTYPE(SVRCONN) MAXINST(0)",
+        "ALTER CHANNEL(A) CHLTYPE(SVRCONN) MAXINST(9)",
+    ),
+    ("DELETE CHANNEL(A)", "DEFINE CHANNEL(A) CHLTYPE(SVRCONN)"),
+    (
+        "SET CHLAUTH(A) TYPE(ADDRESSMAP) ADDRESS('*') USERSRC(NOACCESS)",
+        "SET CHLAUTH(A) TYPE(ADDRESSMAP) ACTION(REMOVEALL)",
+    ),
+    ("DELETE AUTHREC OBJTYPE(QMGR) PRINCIPAL('eve')", CONNECT),
+];
 
 #[derive(Clone, Copy)]
 enum Guard {
@@ -118,7 +144,7 @@ fn perform(
 
 fn commands(script: &str) -> Vec<String> {
     Vec::from_iter(script.split(';').map(|it| {
-        let it = it.trim_start_matches(['!', '~', '-']);
+        let it = it.trim_start_matches(['!', '~', '^', '-']);
         let grant = it
             .strip_prefix('+')
             .map(|queue| format!("SET AUTHREC PROFILE('{queue}') # AUTHADD(GET)"));
@@ -129,18 +155,39 @@ fn commands(script: &str) -> Vec<String> {
     }))
 }
 
+/// What a run leaves for the next one.
+struct Node {
+    state: Rehearsal,
+    messages: Messages,
+    stopped: BTreeSet<ChannelName>,
+}
+
+impl Node {
+    fn new(before: &Rehearsal) -> Self {
+        Self {
+            state: before.clone(),
+            messages: filled().into_iter().map(|it| (it.clone(), it)).collect(),
+            stopped: ["STOPPED".parse().unwrap()].into(),
+        }
+    }
+}
+
 fn run(before: &Rehearsal, script: &str, guard: Guard) -> Outcome {
-    let commands = commands(script);
-    let stopped = BTreeSet::from(["STOPPED".parse().unwrap()]);
+    run_on(&mut Node::new(before), &[], script, guard)
+}
+
+fn run_on(node: &mut Node, earlier: &[String], script: &str, guard: Guard) -> Outcome {
+    let Node {
+        state,
+        messages,
+        stopped,
+    } = node;
+    let (before, commands) = (state.clone(), commands(script));
     let mut failures = ScriptFailures::new(
-        Restrictions::new(before.queue_manager(), &commands),
+        Restrictions::after(before.queue_manager(), &commands, earlier),
         stopped.clone(),
     );
-    let mut running = RunningScript::new(before.queue_manager(), &[], stopped);
-    let (mut state, mut messages) = (
-        before.clone(),
-        filled().into_iter().map(|it| (it.clone(), it)).collect(),
-    );
+    let mut running = RunningScript::new(before.queue_manager(), earlier, stopped.clone());
     let mut outcome = Outcome {
         readers: reachable(before.queue_manager()),
         ..Outcome::default()
@@ -148,6 +195,7 @@ fn run(before: &Rehearsal, script: &str, guard: Guard) -> Outcome {
     for (position, (command, marked)) in commands.iter().zip(script.split(';')).enumerate() {
         let remainder = |messages: &Messages| match queue_to_empty(command) {
             Some(it) if has_messages(messages, it.as_str()) => Remainder::Here,
+            _ if marked.starts_with('^') => Remainder::Elsewhere,
             _ => Remainder::Nothing,
         };
         let is_withheld = match guard {
@@ -160,19 +208,30 @@ fn run(before: &Rehearsal, script: &str, guard: Guard) -> Outcome {
         };
         if is_withheld {
             outcome.withheld.push(position);
-            running.note(command, ReasonCode::OBJECT_IN_USE, remainder(&messages));
+            running.note(command, ReasonCode::OBJECT_IN_USE, remainder(messages));
             continue;
         }
-        let result = perform(&mut state, &mut messages, command, marked);
+        let result = perform(state, messages, command, marked);
+        if let Ok(Statement::StopChannel { name, .. }) = parse(command) {
+            stopped.extend(
+                state
+                    .queue_manager()
+                    .channels
+                    .contains_key(&name)
+                    .then_some(name),
+            );
+        } else if let Ok(Statement::StartChannel { name, .. }) = parse(command) {
+            stopped.remove(&name);
+        }
         if let Err(reason) = result {
             failures.note(state.queue_manager(), position, reason);
             outcome.has_failure = true;
         }
-        failures.note_remainder(position, command, remainder(&messages));
+        failures.note_remainder(position, command, remainder(messages));
         running.note(
             command,
             result.err().unwrap_or(ReasonCode::NONE),
-            remainder(&messages),
+            remainder(messages),
         );
         outcome.last_readers.clear();
         for (reader, queue) in reachable(state.queue_manager()) {
@@ -280,8 +339,8 @@ fn whichever_moves_and_purges_fail_no_message_gets_a_reader_that_success_would_h
                 .is_subset(&intended.readers),
             "{marked}"
         );
-        // A single copy serves only in the last state, and only if its opened queues are empty.
-        let opened = opened_queues(
+        // A single copy serves only in the last state, and only if the queues with early grants are empty.
+        let grants = early_grants(
             before.queue_manager(),
             &commands(&script),
             filled(),
@@ -295,7 +354,7 @@ fn whichever_moves_and_purges_fail_no_message_gets_a_reader_that_success_would_h
             .iter()
             .filter(|(it, _)| !allowed.contains(it))
         {
-            assert!(opened.contains_key(queue), "{queue}: {marked}");
+            assert!(grants.contains_key(queue), "{queue}: {marked}");
             early += 1;
         }
         prevented += usize::from(
@@ -310,25 +369,8 @@ fn whichever_moves_and_purges_fail_no_message_gets_a_reader_that_success_would_h
 #[test]
 fn regression_suspended_access_is_not_resumed_for_a_reader_who_was_added_meanwhile() {
     let mut before = base();
-    let connect = "SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('eve') AUTHADD(CONNECT)";
-    super::interim_access::run(&mut before, connect);
-    for (suspend, resume) in [
-        ("STOP CHANNEL(A)", "START CHANNEL(A)"),
-        (
-            "ALTER QL(PAY.EU) GET(DISABLED);ALTER QL(OPEN) GET(DISABLED)",
-            "ALTER QL($) GET(ENABLED)",
-        ),
-        (
-            "ALTER CHANNEL(A) CHLTYPE(SVRCONN) MAXINST(0)",
-            "ALTER CHANNEL(A) CHLTYPE(SVRCONN) MAXINST(9)",
-        ),
-        ("DELETE CHANNEL(A)", "DEFINE CHANNEL(A) CHLTYPE(SVRCONN)"),
-        (
-            "SET CHLAUTH(A) TYPE(ADDRESSMAP) ADDRESS('*') USERSRC(NOACCESS)",
-            "SET CHLAUTH(A) TYPE(ADDRESSMAP) ACTION(REMOVEALL)",
-        ),
-        ("DELETE AUTHREC OBJTYPE(QMGR) PRINCIPAL('eve')", connect),
-    ] {
+    super::interim_access::run(&mut before, CONNECT);
+    for (suspend, resume) in SUSPENSIONS {
         for (middle, queue, is_withheld) in [
             ("+$;!CLEAR QL($)", "PAY.EU", true),
             ("+IN;~MOVE QL($) TOQLOCAL(EMPTY)", "PAY.EU", true),
@@ -379,7 +421,7 @@ fn regression_a_repeated_script_does_not_resume_the_access_that_it_has_withheld(
 }
 
 #[test]
-fn a_queue_counts_as_opened_only_if_its_leftovers_would_have_unintended_readers() {
+fn a_grant_counts_as_early_only_if_leftovers_would_have_unintended_readers() {
     for (script, expected) in [
         (
             "DELETE QL(OWN);MOVE QL(PAY.EU) TOQLOCAL(OWN) TYPE(ADD);DELETE QL(OWN)",
@@ -428,7 +470,7 @@ fn a_queue_counts_as_opened_only_if_its_leftovers_would_have_unintended_readers(
             "",
         ),
     ] {
-        let opened = opened_queues(
+        let grants = early_grants(
             base().queue_manager(),
             &commands(script),
             filled(),
@@ -436,9 +478,198 @@ fn a_queue_counts_as_opened_only_if_its_leftovers_would_have_unintended_readers(
             |_| false,
         );
         assert_eq!(
-            String::from_iter(opened.keys().map(QueueName::as_str)),
+            String::from_iter(grants.keys().map(QueueName::as_str)),
             expected,
             "{script}"
+        );
+    }
+}
+
+/// If a first run refuses `resume`, so must a second run, and one that has lost the first definitions. Returns how often it does.
+fn count_lasting_refusals(
+    before: &Rehearsal,
+    queue: &str,
+    grant: &str,
+    (suspend, resume): (&str, &str),
+) -> usize {
+    let failures = [
+        "!CLEAR QL($)",
+        "~MOVE QL($) TOQLOCAL(EMPTY) TYPE(ADD)",
+        "DELETE QL($);DEFINE QL($)",
+        "^CLEAR QL($)",
+    ];
+    let is_refused = |node: &mut Node, earlier: &[String], script: &str, guard| {
+        run_on(node, earlier, script, guard)
+            .withheld
+            .contains(&script.matches(';').count())
+    };
+    let mut count = 0;
+    for failure in failures {
+        let [head, tail] =
+            [[suspend, grant], [failure, resume]].map(|it| it.join(";").replace('$', queue));
+        let (script, mut node) = (format!("{head};{tail}"), Node::new(before));
+        if !is_refused(&mut node, &[], &script, Guard::Whole) {
+            continue;
+        }
+        count += 1;
+        assert!(
+            is_refused(&mut node, &[], &script, Guard::Whole),
+            "second run: {script}"
+        );
+        let mut node = Node::new(before);
+        run_on(&mut node, &[], &head, Guard::None);
+        assert!(
+            is_refused(&mut node, &commands(&head), &tail, Guard::Running),
+            "late export: {script}"
+        );
+        let (objects, script, queue) = (
+            before.queue_manager(),
+            commands(&script),
+            queue.parse().unwrap(),
+        );
+        let grants = early_grants(objects, &script, filled(), Remainder::Here, |_| false);
+        assert!(
+            grants.contains_key(&queue) && resumes_access(objects, &script, &queue, |_| false),
+            "replica: {script:?}"
+        );
+        assert!(
+            !resumes_access(objects, script.split_last().unwrap().1, &queue, |_| false),
+            "{script:?}"
+        );
+    }
+    count
+}
+
+#[test]
+fn regression_no_later_run_resumes_access_for_an_early_grant() {
+    for (setup, queue, grant) in [
+        ("PING QMGR", "PAY.EU", "+$"),
+        ("PING QMGR", "PAY.EU", "+PAY.*"),
+        ("PING QMGR", "PAY.EU", "+IN"),
+        ("+VIA", "PAY.EU", "DEFINE QALIAS(VIA) TARGET($)"),
+        (
+            "+PAY.*;SET AUTHREC PROFILE(PAY.EU) # AUTHADD(NONE)",
+            "PAY.EU",
+            "DELETE AUTHREC PROFILE($) #",
+        ),
+        ("PING QMGR", "PAY.EU", "ALTER QMGR AUTHREC(DISABLED)"),
+        ("PING QMGR", "OPEN", "MOVE QL(PAY.EU) TOQLOCAL($) TYPE(ADD)"),
+        ("PING QMGR", "PAY.EU", "ALTER QL($) BOQNAME(OPEN)"),
+        ("PING QMGR", "PAY.EU", "ALTER QMGR DEADQ(OPEN)"),
+        (
+            "DEFINE QL(BO);ALTER QL(PAY.EU) BOQNAME(BO)",
+            "PAY.EU",
+            "+BO",
+        ),
+        (
+            "ALTER QL(PAY.EU) BOQNAME(R)",
+            "PAY.EU",
+            "DEFINE QREMOTE(R) RNAME(R) RQMNAME(X)",
+        ),
+        (
+            "ALTER QMGR DEADQ(PAY.EU)",
+            "PAY.EU",
+            "DEFINE DLQRULE(R) SEQ(1) DLQACT(RETRY)",
+        ),
+        ("+PAY.EU", "PAY.EU", "DEFINE CHANNEL(B) CHLTYPE(SVRCONN)"),
+    ] {
+        let mut node = Node::new(&base());
+        assert!(!run_on(&mut node, &[], &format!("{CONNECT};{setup}"), Guard::None).has_failure);
+        for suspension in SUSPENSIONS {
+            // Without authority checks, deleting a record suspends nothing.
+            let suspends = !(grant.contains("DISABLED") && suspension.1 == CONNECT);
+            assert_eq!(
+                count_lasting_refusals(&node.state, queue, grant, suspension) > 0,
+                suspends,
+                "{grant} {suspension:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn regression_no_later_run_releases_leftovers_to_a_new_partner() {
+    let mut before = base();
+    super::interim_access::run(
+        &mut before,
+        "ALTER QL(X) TRIGGER;ALTER CHANNEL(OUT) CHLTYPE(SDR) SSLCIPH(ANY) SSLPEER('CN=a')",
+    );
+    for (channel, grant) in [
+        ("OUT", "ALTER CHANNEL(OUT) CHLTYPE(SDR) CONNAME('b')"),
+        ("OUT", "ALTER CHANNEL(OUT) CHLTYPE(SDR) SSLPEER('CN=b')"),
+        (
+            "NEW",
+            "DEFINE CHANNEL(NEW) CHLTYPE(SDR) CONNAME('b') XMITQ(X)",
+        ),
+    ] {
+        let [stop, start] = ["STOP", "START"].map(|it| format!("{it} CHANNEL({channel})"));
+        for suspension in [
+            (stop.as_str(), start.as_str()),
+            ("PING QMGR", &start),
+            (
+                "ALTER QL(X) GET(DISABLED) NOTRIGGER",
+                "ALTER QL(X) GET(ENABLED)",
+            ),
+            ("ALTER QL(X) NOTRIGGER", "ALTER QL(X) TRIGGER"),
+        ] {
+            assert!(
+                count_lasting_refusals(&before, "X", grant, suspension) >= 3,
+                "{grant} {suspension:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn regression_a_move_to_the_target_of_a_reused_scratch_queue_is_known_to_fail() {
+    let script = commands(
+        "DEFINE QL(T);DEFINE QL(U);MOVE QL(X) TOQLOCAL(T);MOVE QL(T) TOQLOCAL(U);MOVE QL(OWN) TOQLOCAL(T);MOVE QL(T) TOQLOCAL(EMPTY);+PAY.EU;MOVE QL(PAY.EU) TOQLOCAL(EMPTY)",
+    );
+    let grants = early_grants(
+        base().queue_manager(),
+        &script,
+        filled(),
+        Remainder::Here,
+        |_| false,
+    );
+    assert_eq!(
+        grants[&QueueName::new("PAY.EU").unwrap()].position,
+        script.len()
+    );
+}
+
+#[test]
+fn a_script_that_is_read_while_it_runs_gets_the_same_refusals() {
+    let mut before = base();
+    super::interim_access::run(&mut before, "DEFINE QL(BO);ALTER QL(PAY.EU) BOQNAME(BO)");
+    for script in CASES
+        .lines()
+        .chain(["!CLEAR QL(PAY.EU);DELETE QL(BO);+B*;DEFINE QL(BO)"])
+    {
+        let [whole, running] =
+            [Guard::Whole, Guard::Running].map(|it| run(&before, script, it).withheld);
+        assert_eq!(whole, running, "{script}");
+    }
+}
+
+#[test]
+fn a_command_that_admits_no_application_resumes_no_grant() {
+    let mut node = Node::new(&base());
+    run_on(&mut node, &[], "+X", Guard::None);
+    let outcome = run(
+        &node.state,
+        "+X;!CLEAR QL(X);ALTER QL(X) TRIGGER",
+        Guard::Whole,
+    );
+    assert!(outcome.withheld.is_empty());
+    let (script, queue) = (
+        commands("+OWN;CLEAR QL(OWN);START CHANNEL(A)"),
+        "OWN".parse().unwrap(),
+    );
+    for is_stopped in [false, true] {
+        assert_eq!(
+            resumes_access(node.state.queue_manager(), &script, &queue, |_| is_stopped),
+            is_stopped
         );
     }
 }

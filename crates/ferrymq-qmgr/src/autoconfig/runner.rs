@@ -1,5 +1,7 @@
 //! Runs the commands of startup scripts stage by stage, and continues where a crash or a failover interrupted them (ADR 31).
 
+mod checks;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,9 +17,9 @@ use tracing::{error, warn};
 use xxhash_rust::xxh3::Xxh3;
 
 use super::channels;
+use super::early_grants::EarlyGrants;
 use super::failover::{skip_restarts, spare_all_queues};
 use super::moves::{Moves, is_drained, keep_messages, omit};
-use super::opened_queues::OpenedQueues;
 use super::progress_file::ProgressFile;
 use super::skipped_purges::exposure;
 use super::unfinished::Unfinished;
@@ -81,7 +83,8 @@ struct Progress {
     refusals: BTreeMap<usize, Refusal>,
     moves: Moves,
     /// They count only while [`Unfinished`] exists.
-    opened: OpenedQueues,
+    #[serde(rename = "opened")]
+    early_grants: EarlyGrants,
     /// Nothing else is unsafe, so other failures do not keep the queue manager from serving.
     is_otherwise_safe: bool,
     /// The channels that the scripts have stopped.
@@ -132,6 +135,15 @@ enum Ending {
     Cancelled(String),
 }
 
+/// Why a command is left out, or has lost its `PURGE`.
+#[derive(PartialEq)]
+enum Skip {
+    /// Any messages are meant to stay. [`exposure`] has accepted that.
+    Precaution,
+    /// It is refused, or may find the leftovers of a `MOVE`.
+    Failure,
+}
+
 /// One run of a queue manager's scripts.
 pub(crate) struct Runner<'a> {
     server: &'a Arc<CommandServer>,
@@ -170,7 +182,7 @@ impl<'a> Runner<'a> {
         }
         let unfinished = Unfinished::load(host, scripts, name)?;
         if !unfinished.exists() {
-            (progress.opened, progress.is_otherwise_safe) = Default::default();
+            (progress.early_grants, progress.is_otherwise_safe) = Default::default();
         }
         let mut commands = written.clone();
         progress
@@ -219,7 +231,7 @@ impl<'a> Runner<'a> {
             ending = Box::pin(self.run_stages()).await?;
         }
         if ending.is_none() {
-            ending = Box::pin(self.check_opened_queues()).await;
+            ending = Box::pin(self.check_early_grants()).await;
         }
         if ending.is_none() {
             self.unfinished.remove()?;
@@ -238,7 +250,7 @@ impl<'a> Runner<'a> {
         if serves || ending.is_none() {
             self.progress.stopped.clear();
         }
-        let must_empty = self.unfinished.exists() && !self.progress.opened.is_empty();
+        let must_empty = self.unfinished.exists() && !self.progress.early_grants.is_empty();
         if self.progress.moves.is_empty() && self.progress.stopped.is_empty() && !must_empty {
             self.file.remove()?;
         } else {
@@ -269,156 +281,8 @@ impl<'a> Runner<'a> {
             .max()
     }
 
-    /// Decides whether the stages may run.
-    async fn rehearse(&mut self, unread: Option<String>) -> Result<Option<Ending>, RunError> {
-        let was_unsafe = self.unfinished.exists();
-        let last_resort = format!(
-            "or delete {} to serve as it is",
-            self.unfinished.path().display()
-        );
-        if self.commands.is_empty() {
-            // Their volume may not be mounted.
-            let empty = || format!("they are now empty. Restore them, {last_resort}");
-            return Ok(was_unsafe.then(|| Ending::Cancelled(unread.unwrap_or_else(empty))));
-        }
-        if let Some(ending) = self.check_spared_queues().await {
-            return Ok(Some(ending));
-        }
-        if self.is_resumed && unread.is_none() {
-            return Ok(None);
-        }
-        let replaced = self.unfinished.replaced_by(&self.written);
-        let rules = Rules {
-            is_rehearsal: true,
-            is_new: self.unfinished.commands().is_some_and(|it| it.is_empty()),
-            has_unread: unread.is_some(),
-            ..self.rules
-        };
-        let mut result = StageResult::default();
-        if self.scripts == Scripts::EachStart || !replaced.is_empty() {
-            result = match self.run_patiently(rules, &replaced).await? {
-                Ok(result) => result,
-                Err(cause) => return Ok(Some(Ending::Interrupted(cause.reason))),
-            };
-        }
-        let left_open = result.forecast.left_open.map(|it| {
-            format!("an unfinished run has left access that this run would not revoke: {it}. Revoke it in the scripts (in a uniform cluster, on another member), {last_resort}")
-        });
-        // A first start serves nobody until it has succeeded, and its stages report their own refusals.
-        if self.scripts == Scripts::FirstStart {
-            return match left_open {
-                Some(cause) => Ok(Some(Ending::Cancelled(cause))),
-                None => self.unfinished.save(&self.written).map(|()| None),
-            };
-        }
-        self.progress.add_refusals(result.refusals);
-        if self.rules.is_strict && result.missed.is_some() {
-            return Ok(Some(Ending::Refused));
-        }
-        // Scripts that open nothing must run, because they may revoke access.
-        let missed = unread
-            .or(result.missed)
-            .filter(|_| was_unsafe || result.forecast.opens);
-        if let Some(cause) = missed.or(result.forecast.exposure).or(left_open) {
-            return Ok(Some(Ending::Cancelled(cause)));
-        }
-        Ok(Box::pin(self.mark_if_unsafe(result.forecast.must_finish))
-            .await
-            .err())
-    }
-
-    /// Keeps a single copy from serving before the end of its scripts, if they pass through an unsafe state or open a queue before they empty it.
-    async fn mark_if_unsafe(&mut self, must_finish: bool) -> Result<(), Ending> {
-        let mut opened = OpenedQueues::default();
-        if let Some(local) = self
-            .server
-            .queue_managers()
-            .local(self.name)
-            .filter(|it| !it.handle.is_replicated())
-        {
-            let spared = (0..self.written.len()).filter(|it| {
-                self.written.get(*it) != self.commands.get(*it) && !self.skips_leftovers(*it)
-            });
-            let written = self
-                .written
-                .iter()
-                .map(|it| self.progress.moves.continued(it))
-                .collect();
-            opened = OpenedQueues::find(
-                self.server,
-                &local,
-                written,
-                &self.commands,
-                spared.collect(),
-            )
-            .await
-            .map_err(Ending::Cancelled)?;
-        }
-        let unsaved = |cause| {
-            Ending::Cancelled(format!(
-                "they grant access before they restrict it or empty its queue, and their progress cannot be saved ({cause}). Check the disk and its free space"
-            ))
-        };
-        self.progress.is_otherwise_safe = !(must_finish || self.must_finish());
-        if !opened.is_empty() {
-            // Without a majority, it serves with its earlier definitions instead of waiting.
-            if !self.unfinished.exists() {
-                self.server
-                    .host()
-                    .metadata()
-                    .current()
-                    .await
-                    .map_err(|it| Ending::Interrupted(it.reason()))?;
-            }
-            self.progress.opened.add(opened);
-            self.unfinished.save(&self.written).map_err(unsaved)?;
-            self.file.save(&self.progress).map_err(unsaved)?;
-        } else if must_finish {
-            self.unfinished.save(&self.written).map_err(unsaved)?;
-        }
-        Ok(())
-    }
-
     const fn must_finish(&self) -> bool {
         self.unfinished.exists() && !self.progress.is_otherwise_safe
-    }
-
-    async fn check_opened_queues(&self) -> Option<Ending> {
-        let local = self.server.queue_managers().local(self.name);
-        let exposure = self.progress.opened.exposure(local.as_ref()).await?;
-        let failed = self.progress.refusals.iter().find(|(position, _)| {
-            self.written
-                .get(**position)
-                .is_some_and(|it| parse(it).is_ok_and(|it| emptied_queue(&it).is_some()))
-        });
-        let failure = failed
-            .map(|(_, it)| format!(" ({})", it.lines.join(" ")))
-            .unwrap_or_default();
-        Some(Ending::Cancelled(format!(
-            "{exposure}{failure}. Let them MOVE the messages to a queue with room, or revoke that access in them and delete {}",
-            self.unfinished.path().display()
-        )))
-    }
-
-    async fn check_spared_queues(&self) -> Option<Ending> {
-        let next = self.progress.next;
-        let spared = self
-            .progress
-            .moves
-            .spared_on_suspicion(&self.written, &self.commands, next);
-        let definitions = self.server.host().metadata().definitions();
-        let objects = definitions.queue_managers.get(self.name)?;
-        let local = self.server.queue_managers().local(self.name);
-        let rest = self.written.get(next..)?.iter();
-        let rest = Vec::from_iter(rest.map(|it| self.progress.moves.continued(it)));
-        match exposure(objects, local.as_ref(), &rest, |it| {
-            spared.contains(&next.saturating_add(it))
-        })
-        .await
-        {
-            Ok(cause) => cause.map(Ending::Cancelled),
-            Err(cause) => Some(Ending::Interrupted(cause.reason)),
-        }
     }
 
     async fn run_stages(&mut self) -> Result<Option<Ending>, RunError> {
@@ -457,12 +321,9 @@ impl<'a> Runner<'a> {
             let has_succeeded = stage.missed.is_none() && !stage.refusals.contains_key(&0);
             let numbered = self.commands.iter().zip(&self.written).enumerate();
             for (position, (command, written)) in numbered.skip(start).take(stage.length as usize) {
-                let is_spared = parse(command).is_ok_and(|it| emptied_queue(&it).is_none())
-                    && !self.skips_leftovers(position)
-                    && guard.refusal(written).is_none();
-                if !is_spared {
+                if self.skip(position, &guard) != Some(Skip::Precaution) {
                     self.progress
-                        .opened
+                        .early_grants
                         .note(local.as_ref(), written, has_succeeded && command == written)
                         .await;
                 }
@@ -483,7 +344,6 @@ impl<'a> Runner<'a> {
         Ok(None)
     }
 
-    /// Leaves out the purges that are skipped only as a precaution, because [`exposure`] has accepted those.
     fn skipped_commands(&self, guard: &ScriptGuard) -> BTreeMap<u32, String> {
         let rest = self
             .written
@@ -493,28 +353,30 @@ impl<'a> Runner<'a> {
             .skip(self.progress.next)
             // No stage goes beyond a MOVE.
             .take_while(|(_, (_, it))| !matches!(parse(it), Ok(Statement::MoveQueue { .. })));
-        let skipped = (0..)
+        (0..)
             .zip(rest)
-            .filter(|(_, (position, (written, command)))| {
-                written != command
-                    && parse(command).is_ok_and(|it| emptied_queue(&it).is_none())
-                    && (self.skips_leftovers(*position)
-                        || (queue_to_empty(written).is_some() && guard.refusal(written).is_some()))
-            });
-        skipped
+            .filter(|(_, (position, _))| self.skip(*position, guard) == Some(Skip::Failure))
             .map(|(offset, (_, (written, _)))| (offset, written.clone()))
             .collect()
     }
 
-    /// Whether a skipped command was to empty a queue, and is refused or may find the messages of a `MOVE`.
-    fn skips_leftovers(&self, position: usize) -> bool {
-        let queue = self.written.get(position).and_then(|it| queue_to_empty(it));
-        queue.is_some_and(|it| {
-            self.progress.refusals.contains_key(&position)
-                || self
-                    .progress
-                    .moves
-                    .may_have_left(&it, self.written.split_at(position))
+    /// `None` unless the command at `position` was to empty a queue, and is skipped.
+    fn skip(&self, position: usize, guard: &ScriptGuard) -> Option<Skip> {
+        let (written, command) = (self.written.get(position)?, self.commands.get(position)?);
+        if written == command || emptied_queue(&parse(command).ok()?).is_some() {
+            return None;
+        }
+        let queue = queue_to_empty(written)?;
+        let has_failed = self.progress.refusals.contains_key(&position)
+            || guard.refusal(written).is_some()
+            || self
+                .progress
+                .moves
+                .may_have_left(&queue, self.written.split_at(position));
+        Some(if has_failed {
+            Skip::Failure
+        } else {
+            Skip::Precaution
         })
     }
 

@@ -35,7 +35,7 @@ impl<'a> StageFailures<'a> {
         stopped.retain(|it| !history.stopped.contains(&it.to_string()));
         let script = earlier.unwrap_or_else(|| {
             let restrictions = Restrictions::after(&before, commands, &history.earlier);
-            Box::new(ScriptFailures::new(restrictions, stopped))
+            Box::new(ScriptFailures::at_startup(restrictions, stopped))
         });
         Self {
             commands,

@@ -93,6 +93,10 @@ pub(super) async fn run(
         Origin::Activemq | Origin::Artemis => Forecast::default(),
     };
     target.take_if(|_| !forecast.missed.is_empty());
+    let written = Vec::from_iter(steps.iter().map(|step| match step {
+        Translated::Command { command, .. } => command.text.clone(),
+        Translated::Left { .. } => String::new(),
+    }));
     let original = definitions.clone();
     let (mut lines, statements) = judge(from, steps, &mut definitions, &forecast);
     let mut cancellation = (!forecast.missed.is_empty()).then_some(
@@ -129,20 +133,18 @@ pub(super) async fn run(
             }
         }
     }
-    for (position, (line, statement)) in lines.iter().zip(&statements).enumerate() {
+    for (position, (text, statement)) in written.iter().zip(&statements).enumerate() {
         if let (Some(execution), None) = (&mut execution, statement) {
-            execution
-                .check_remainder(invocation, position, &line.command)
-                .await?;
+            execution.note_invalid(invocation, position, text).await?;
         }
     }
     // For Ctrl-C and a timeout.
     invocation.done = execution.as_ref().map(|_| UNFINISHED.to_owned());
     let mut printed = Ok(());
-    for (position, line) in lines.iter_mut().enumerate() {
+    for (position, (line, text)) in lines.iter_mut().zip(&written).enumerate() {
         if let Some(execution) = &mut execution
             && let Some(why) = execution
-                .run(invocation, position, &line.command)
+                .run(invocation, position, text)
                 .await
                 .inspect_err(|_| invocation.output.remark(UNFINISHED))?
         {

@@ -15,16 +15,35 @@ use crate::commands::sugar::{attribute, queue_manager_name};
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation};
 
+/// The queue manager before the command at `position`.
+struct Snapshot {
+    export: Vec<String>,
+    stopped: BTreeSet<ChannelName>,
+    position: usize,
+}
+
+impl Snapshot {
+    async fn take(connected: &Connected, position: usize) -> Result<Self, Failure> {
+        Ok(Self {
+            export: exported(connected).await?.0,
+            stopped: stopped_channels(connected).await?,
+            position,
+        })
+    }
+}
+
+enum Script {
+    Checked(Box<RunningScript>),
+    /// The caller may not export.
+    Unchecked(UncheckedScript),
+}
+
 #[derive(Default)]
 pub(super) struct LeftoverGuard {
-    /// An export, and the number of commands before it.
-    before: Option<(Vec<String>, usize)>,
+    early: Option<Snapshot>,
     has_tried_export: bool,
-    /// The channels that were stopped at that time.
-    stopped: Option<BTreeSet<ChannelName>>,
-    script: Option<Box<RunningScript>>,
-    /// In place of `script`, if the caller may not export.
-    unchecked: Option<UncheckedScript>,
+    /// `None` until a command has left messages.
+    script: Option<Script>,
     /// The number of commands whose results it has seen.
     noted: usize,
 }
@@ -49,11 +68,7 @@ impl LeftoverGuard {
             && (more_may_follow || rest.any(|it| queue_to_empty(it).is_some()))
         {
             self.has_tried_export = true;
-            self.stopped = stopped_channels(connected).await.ok();
-            self.before = exported(connected)
-                .await
-                .ok()
-                .map(|(lines, _)| (lines, done));
+            self.early = Snapshot::take(connected, done).await.ok();
         }
     }
 
@@ -75,17 +90,17 @@ impl LeftoverGuard {
             }
             if !self.is_active() && remainder != Remainder::Nothing {
                 match Box::pin(self.start(connected, done.split_at(position).0)).await {
-                    Ok(script) => self.script = Some(script),
+                    Ok(script) => self.script = Some(Script::Checked(script)),
                     Err(failure) if failure.reason() == Some(ReasonCode::NOT_AUTHORIZED) => {
-                        self.unchecked.get_or_insert_default();
+                        self.script = Some(Script::Unchecked(UncheckedScript::default()));
                     }
                     Err(failure) => return Err(failure),
                 }
             }
-            if let Some(script) = &mut self.script {
-                script.note(&it.command, reason, remainder);
-            } else if let Some(script) = &mut self.unchecked {
-                script.note(&it.command, remainder);
+            match &mut self.script {
+                Some(Script::Checked(script)) => script.note(&it.command, reason, remainder),
+                Some(Script::Unchecked(script)) => script.note(&it.command, remainder),
+                None => {}
             }
         }
         Ok(())
@@ -96,34 +111,37 @@ impl LeftoverGuard {
         connected: &Connected,
         done: &[CommandDocument],
     ) -> Result<Box<RunningScript>, Failure> {
-        let (mut before, mut first) = (parse_export(&exported(connected).await?.0)?, done.len());
-        if let Some((lines, position)) = self.before.take() {
-            let early = parse_export(&lines)?;
+        let mut first = Snapshot::take(connected, done.len()).await?;
+        let mut before = parse_export(&first.export)?;
+        if let Some(snapshot) = self.early.take() {
+            let early = parse_export(&snapshot.export)?;
             let mut replayed = early.clone();
-            for (_, it) in results(done, position).filter(|(_, it)| it.mqrc == 0) {
-                drop(
-                    parse(&it.command)
-                        .ok()
-                        .and_then(|it| it.action())
-                        .map(|it| replayed.apply(it)),
-                );
+            let succeeded = results(done, snapshot.position).filter(|(_, it)| it.mqrc == 0);
+            let mut may_have_granted = false;
+            for statement in succeeded.flat_map(|(_, it)| parse(&it.command)) {
+                let action = statement.action();
+                may_have_granted |=
+                    action.is_some() || matches!(statement, Statement::MoveQueue { .. });
+                drop(action.map(|it| replayed.apply(it)));
             }
             // Otherwise somebody else has changed them since.
             if definitions(replayed.queue_manager()) == definitions(before.queue_manager()) {
-                (before, first) = (early, position);
+                (before, first) = (early, snapshot);
+            } else if !may_have_granted {
+                first.stopped = snapshot.stopped;
             }
         }
         let mut objects = before.queue_manager().clone();
         if let Ok(name) = Box::pin(queue_manager_name(connected)).await?.parse() {
             objects.attributes.name = name;
         }
-        let earlier = Vec::from_iter(done.iter().take(first).map(|it| it.command.clone()));
-        let stopped = match self.stopped.take() {
-            Some(stopped) => stopped,
-            None => stopped_channels(connected).await?,
-        };
-        let mut script = Box::new(RunningScript::new(&objects, &earlier, stopped));
-        for (_, it) in results(done, first) {
+        let earlier = Vec::from_iter(
+            done.iter()
+                .take(first.position)
+                .map(|it| it.command.clone()),
+        );
+        let mut script = Box::new(RunningScript::new(&objects, &earlier, first.stopped));
+        for (_, it) in results(done, first.position) {
             script.note(&it.command, ReasonCode::new(it.mqrc), Remainder::Nothing);
         }
         Ok(script)
@@ -131,16 +149,16 @@ impl LeftoverGuard {
 
     /// Whether commands must go singly.
     pub(super) const fn is_active(&self) -> bool {
-        self.script.is_some() || self.unchecked.is_some()
+        self.script.is_some()
     }
 
     pub(super) fn refusal<'a>(
         &mut self,
         mut rest: impl Iterator<Item = &'a String>,
     ) -> Option<Answer> {
-        match &mut self.script {
-            Some(script) => script.refusal(rest),
-            None => self.unchecked.as_mut()?.refusal(rest.next()?),
+        match self.script.as_mut()? {
+            Script::Checked(script) => script.refusal(rest),
+            Script::Unchecked(script) => script.refusal(rest.next()?),
         }
     }
 }

@@ -118,8 +118,19 @@ impl<'a> Execution<'a> {
         Ok(refusal)
     }
 
-    /// Takes a command that has failed, or is invalid. Invalid ones must come before the run, because a request can span them.
-    pub(super) async fn check_remainder(
+    /// All invalid commands must come before the run, because a request can span them.
+    pub(super) async fn note_invalid(
+        &mut self,
+        invocation: &Invocation,
+        position: usize,
+        text: &str,
+    ) -> Result<(), Failure> {
+        self.failures.note_omitted(position, text);
+        self.check_remainder(invocation, position, text).await
+    }
+
+    /// Takes a command that has failed, or is invalid.
+    async fn check_remainder(
         &mut self,
         invocation: &Invocation,
         position: usize,

@@ -1,21 +1,23 @@
-//! Finds the queues that a script opens before it empties them. If nobody can connect until it ends, that order is safe only if they do get empty.
+//! Finds early grants: access that a script gives to a queue before it empties it. That order is safe only if the queue gets empty before anybody can read it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_objects::QueueManager;
-use ferrymq_types::QueueName;
+use ferrymq_types::{ChannelName, QueueName};
 
-use super::emptying::{Method, emptying};
+use super::emptying::{Method, emptying, queue_to_empty};
 use super::leftovers::Remainder;
 use super::tracker::Tracker;
-use crate::routes::{Place, Route, is_local};
-use crate::{Restrictions, ScriptGuard, Statement, parse};
+use crate::admission::serves_applications;
+use crate::interim_access::{admits_more_callers, lifted_inhibitions};
+use crate::routes::{Place, Route, is_local, sent_queue};
+use crate::{Rehearsal, Restrictions, ScriptGuard, Statement, parse};
 
-/// A queue whose messages are exposed if they stay.
+/// Exposes the messages of a queue if they stay.
 #[derive(Debug)]
 #[non_exhaustive]
-pub struct OpenedQueue {
-    /// No earlier command can empty it.
+pub struct EarlyGrant {
+    /// No earlier command can empty the queue.
     pub position: usize,
     /// Describes the new access.
     pub access: String,
@@ -23,13 +25,13 @@ pub struct OpenedQueue {
 
 /// The `filled` queues have messages before the script, and `location` says where. `is_spared` finds the positions of purges whose messages are meant to stay.
 #[must_use]
-pub fn opened_queues(
+pub fn early_grants(
     before: &QueueManager,
     commands: &[String],
     mut filled: BTreeSet<QueueName>,
     location: Remainder,
     is_spared: impl Fn(usize) -> bool,
-) -> BTreeMap<QueueName, OpenedQueue> {
+) -> BTreeMap<QueueName, EarlyGrant> {
     if filled.is_empty() {
         return BTreeMap::new();
     }
@@ -92,8 +94,8 @@ pub fn opened_queues(
                 methods.remove(&queue);
                 found.extend(
                     tracker
-                        .early_access(objects, &queue)
-                        .map(|access| (queue, OpenedQueue { position, access })),
+                        .early_grant(objects, &queue)
+                        .map(|access| (queue, EarlyGrant { position, access })),
                 );
             }
         }
@@ -106,9 +108,45 @@ pub fn opened_queues(
     for (queue, position) in emptied {
         found.extend(
             tracker
-                .early_access(state.queue_manager(), &queue)
-                .map(|access| (queue, OpenedQueue { position, access })),
+                .early_grant(state.queue_manager(), &queue)
+                .map(|access| (queue, EarlyGrant { position, access })),
         );
     }
     found
+}
+
+/// Whether the script would let applications or a sender reach `queue` again, after it has failed to empty it.
+#[must_use]
+pub fn resumes_access(
+    before: &QueueManager,
+    commands: &[String],
+    queue: &QueueName,
+    was_stopped: impl Fn(&ChannelName) -> bool,
+) -> bool {
+    let mut stopped = BTreeSet::new();
+    let (mut state, mut has_tried) = (Rehearsal::of(before), false);
+    commands.iter().any(|command| {
+        let empties = queue_to_empty(command).as_ref() == Some(queue);
+        has_tried |= empties;
+        let statement = parse(command).ok().filter(|_| !empties);
+        if let Some(Statement::StopChannel { name, .. }) = &statement {
+            stopped.insert(name.clone());
+        } else if let Some(Statement::StartChannel { name, .. }) = &statement {
+            let objects = state.queue_manager();
+            return has_tried
+                && objects.channels.contains_key(name)
+                && ((serves_applications(objects, name)
+                    && (stopped.contains(name) || was_stopped(name)))
+                    || sent_queue(objects, name).as_ref() == Some(queue));
+        }
+        let Some(action) = statement.and_then(|it| it.action()) else {
+            return false;
+        };
+        let (previous, key) = (state.clone(), action.key());
+        drop(state.apply(action));
+        let states = [previous.queue_manager(), state.queue_manager()];
+        has_tried
+            && (admits_more_callers(states)
+                || key.is_some_and(|it| !lifted_inhibitions(states, &it, queue).is_empty()))
+    })
 }

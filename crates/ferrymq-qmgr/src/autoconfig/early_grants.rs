@@ -1,12 +1,13 @@
-//! Keeps a single copy from serving until its scripts have emptied the queues that they open first.
+//! Checks the startup scripts that give access to a queue before they empty it (ADR 31).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ferrymq_mqsc::{
-    Remainder, Statement, emptied_queue, is_local, opened_queues, parse, purged_queue,
-    queue_to_empty,
+    Remainder, Statement, early_grants, emptied_queue, is_local, parse, purged_queue,
+    queue_to_empty, resumes_access,
 };
+use ferrymq_types::QueueManagerName;
 use serde::{Deserialize, Serialize};
 
 use super::moves::{filled_queues, is_drained};
@@ -14,30 +15,41 @@ use crate::commands::CommandServer;
 use crate::commands::stages::has_messages_elsewhere;
 use crate::queue_managers::LocalQueueManager;
 
-/// Saved with the progress, because the next start cannot tell that the access is new.
+/// The queues that a single copy must empty before it serves. They are saved with the progress, because the next start cannot tell that the access is new.
 #[derive(Default, Serialize, Deserialize)]
-pub(super) struct OpenedQueues(BTreeMap<String, Opened>);
+pub(super) struct EarlyGrants(BTreeMap<String, Grant>);
 
 #[derive(Serialize, Deserialize)]
-struct Opened {
+struct Grant {
     access: String,
     /// Later messages are meant for its new readers.
     was_emptied: bool,
 }
 
-impl OpenedQueues {
+impl EarlyGrants {
     /// `commands` are those that will run in place of the `written` ones. The messages of the purges at the `spared` positions are meant to stay.
     ///
     /// # Errors
     /// Why the scripts must not run.
     pub(super) async fn find(
         server: &Arc<CommandServer>,
-        local: &LocalQueueManager,
+        name: &QueueManagerName,
         written: Vec<String>,
         commands: &[String],
         spared: BTreeSet<usize>,
     ) -> Result<Self, String> {
-        let (objects, mut found) = (local.handle.objects(), Self::default());
+        let (host, local) = (server.host(), server.queue_managers().local(name));
+        let (local, is_replicated, mut found) =
+            (local.as_ref(), host.is_replicated(name), Self::default());
+        let Some(objects) = host
+            .metadata()
+            .definitions()
+            .queue_managers
+            .get(name)
+            .cloned()
+        else {
+            return Ok(found);
+        };
         let mut named = BTreeSet::from_iter(written.iter().filter_map(|it| queue_to_empty(it)));
         let mut shared = named.clone();
         shared
@@ -47,20 +59,31 @@ impl OpenedQueues {
                 named.insert(to);
             }
         }
-        let filled = filled_queues(&objects, Some(local), named).await;
-        let opened = tokio::task::spawn_blocking(move || {
+        let stopped = local.map(|it| it.channels.stopped());
+        let filled = filled_queues(&objects, local, named).await;
+        let grants = tokio::task::spawn_blocking(move || {
             [(filled, Remainder::Here), (shared, Remainder::Elsewhere)].map(|(queues, location)| {
-                opened_queues(&objects, &written, queues, location, |it| {
-                    spared.contains(&it)
-                })
+                let mut grants = early_grants(&objects, &written, queues, location, |it| {
+                    !is_replicated && spared.contains(&it)
+                });
+                // A replica serves meanwhile, so a grant takes effect at once unless the scripts suspend access.
+                grants.retain(|queue, _| {
+                    !is_replicated
+                        || resumes_access(&objects, &written, queue, |it| {
+                            stopped.as_ref().is_none_or(|all| all.contains(it))
+                        })
+                });
+                grants
             })
         });
-        let [here, elsewhere] = opened.await.map_err(|error| {
+        let [here, elsewhere] = grants.await.map_err(|error| {
             format!("their commands could not be checked ({error}). Report this")
         })?;
         // Even DELETE PURGE leaves them if their member is down or has the queue open.
         for (queue, it) in elsewhere {
-            if has_messages_elsewhere(server, local, queue.clone()).await {
+            if let Some(local) = local
+                && has_messages_elsewhere(server, local, queue.clone()).await
+            {
                 return Err(format!(
                     "other members of the uniform cluster may have messages on {queue}, which would stay while {}. Start every member, and take the messages off that queue",
                     it.access
@@ -68,16 +91,22 @@ impl OpenedQueues {
             }
         }
         for (queue, it) in here {
+            if is_replicated {
+                return Err(format!(
+                    "a failure or failover could leave messages on {queue} while {}. Give that access only after the queue is emptied, or run these commands with `ferrymq mqsc`",
+                    it.access
+                ));
+            }
             let mut rest = commands.iter().skip(it.position).flat_map(|it| parse(it));
             if !rest.any(|it| emptied_queue(&it).as_ref() == Some(&queue)) {
                 return Err(format!(
-                    "they cannot empty {queue}, and would leave its messages while {}. MOVE them to another queue first",
+                    "they cannot empty {queue}, and would leave its messages while {}. MOVE the messages to another queue first",
                     it.access
                 ));
             }
             found.0.insert(
                 queue.to_string(),
-                Opened {
+                Grant {
                     access: it.access,
                     was_emptied: false,
                 },

@@ -1,0 +1,173 @@
+//! Decides which access the leftovers on one queue must not get.
+
+use std::collections::BTreeSet;
+
+use ferrymq_objects::{DefinitionKey, QueueManager};
+use ferrymq_types::{ChannelName, QueueName};
+
+use crate::InterimAccess;
+use crate::admission::serves_applications;
+use crate::interim_access::{inhibitions, lifted_inhibitions};
+use crate::routes::Place;
+use crate::script_failures::repeats::Repeats;
+
+/// What the script meant to do with leftovers.
+#[derive(PartialEq)]
+pub(super) enum Intent {
+    /// The places that they were to reach.
+    Move(BTreeSet<Place>),
+    Discard,
+    /// A `DELETE` without `PURGE` leaves messages to their readers.
+    Keep,
+}
+
+pub(super) struct Leftover {
+    pub(super) intent: Intent,
+    pub(super) is_here: bool,
+    /// A later `MOVE` from the queue is meant for them.
+    pub(super) may_move: bool,
+    /// The other queues from which the script has moved them here.
+    pub(super) origins: BTreeSet<QueueName>,
+    /// The script had given them new access when it tried to empty the queue.
+    pub(super) has_early_grant: bool,
+    /// An earlier run may have done so.
+    pub(super) may_have_early_grant: bool,
+    /// The senders to which an earlier run may have given another partner.
+    pub(super) senders: BTreeSet<ChannelName>,
+}
+
+/// The access to leftovers that a command resumes.
+pub(super) struct Resumption<'a> {
+    pub(super) is_any: bool,
+    /// It admits applications that were kept out before the script, so an earlier run may have refused it.
+    pub(super) admits: bool,
+    /// It starts one of [`Leftover::senders`].
+    sender: Option<&'a ChannelName>,
+}
+
+impl Leftover {
+    pub(super) fn cause(&self, queue: &QueueName, effect: &str) -> String {
+        let place = if self.is_here {
+            ""
+        } else {
+            " on other members of the uniform cluster"
+        };
+        format!("an earlier command may have left messages on {queue}{place}, and {effect}")
+    }
+
+    pub(super) const fn targets(&self) -> &BTreeSet<Place> {
+        match &self.intent {
+            Intent::Move(places) => places,
+            Intent::Discard | Intent::Keep => const { &BTreeSet::new() },
+        }
+    }
+
+    /// No command has tried to take these messages from their readers.
+    pub(super) fn readers_stay(&self) -> bool {
+        self.intent == Intent::Keep || !self.is_here
+    }
+
+    /// Describes access that the second of the `states` gives, but not the first. The command at `position` is the first between them.
+    pub(super) fn new_access(
+        &self,
+        access: &mut InterimAccess<'_>,
+        position: usize,
+        states: [&QueueManager; 2],
+        queue: &QueueName,
+    ) -> Option<String> {
+        let targets = self.targets();
+        let mut effect =
+            access.new_reader_of_leftovers(position, states, queue, targets, self.readers_stay());
+        if effect.is_none()
+            && !self.readers_stay()
+            && access.has_new_caller(position, states)
+            && access.has_other_reader(states[1], queue, targets)
+        {
+            effect = Some("more applications could connect and read the messages".to_owned());
+        }
+        if effect.is_none() && self.intent != Intent::Keep {
+            effect = access.new_route_for_leftovers(position, states, queue, targets);
+        }
+        effect
+    }
+
+    /// Describes access that the script has given so far.
+    pub(super) fn access_since_start(
+        &self,
+        access: &mut InterimAccess<'_>,
+        [before, state]: [&QueueManager; 2],
+        queue: &QueueName,
+    ) -> Option<String> {
+        let moved = self
+            .origins
+            .iter()
+            .find_map(|it| access.new_reader_after_move(state, [it, queue], self.targets()));
+        moved.or_else(|| self.new_access(access, 0, [before, state], queue))
+    }
+
+    pub(super) fn resumed_by_start(
+        &self,
+        access: &InterimAccess<'_>,
+        [before, state]: [&QueueManager; 2],
+        channel: &ChannelName,
+        queue: &QueueName,
+        repeats: &Repeats<'_>,
+    ) -> Resumption<'_> {
+        let serves = state.channels.contains_key(channel) && serves_applications(state, channel);
+        Resumption {
+            is_any: serves
+                || access.has_new_partner([before, state], channel, queue, self.targets()),
+            admits: serves && repeats.was_stopped(channel),
+            sender: self
+                .senders
+                .get(channel)
+                .filter(|it| self.intent != Intent::Keep || repeats.may_have_refused_start(it)),
+        }
+    }
+
+    pub(super) fn resumed_by_attribute(
+        &self,
+        before: &QueueManager,
+        states: [&QueueManager; 2],
+        key: &DefinitionKey,
+        queue: &QueueName,
+    ) -> Resumption<'_> {
+        let lifted = lifted_inhibitions(states, key, queue);
+        let first = inhibitions(before, key, queue).unwrap_or_default();
+        let lifts = |keywords: &[&str]| first.intersection(&lifted).any(|it| keywords.contains(it));
+        Resumption {
+            is_any: !lifted.is_empty(),
+            admits: lifts(&["GET", "MAXINST", "MAXINSTC"]),
+            sender: self.senders.first().filter(|_| lifts(&["GET", "TRIGGER"])),
+        }
+    }
+
+    /// `None` if it is safe.
+    pub(super) fn effect_of(
+        &self,
+        resumption: &Resumption<'_>,
+        access: &mut InterimAccess<'_>,
+        [before, state]: [&QueueManager; 2],
+        queue: &QueueName,
+    ) -> Option<String> {
+        if resumption.is_any
+            && self.has_early_grant
+            && let Some(effect) = self.access_since_start(access, [before, state], queue)
+        {
+            Some(format!("this one resumes access while {effect}"))
+        } else if let Some(name) = resumption.sender {
+            Some(format!(
+                "channel {name} would send them to the partner that this script sets"
+            ))
+        } else if resumption.admits && self.may_have_early_grant {
+            Some(
+                "this one would release them to a reader or route that this script sets".to_owned(),
+            )
+        } else {
+            (resumption.admits
+                && self.intent != Intent::Keep
+                && access.has_other_reader(state, queue, self.targets()))
+            .then(|| "this one would release them to its readers".to_owned())
+        }
+    }
+}
