@@ -123,7 +123,6 @@ async fn regression_scripts_that_waited_for_a_takeover_discard_no_messages() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn regression_a_replica_makes_no_early_grant_while_access_is_suspended() {
     let mut group = Group::start_for_elections().await;
-    group.put_all("Q", 0..2).await;
     let script = group.nodes.path("start.mqsc");
     group
         .nodes
@@ -152,6 +151,10 @@ async fn regression_a_replica_makes_no_early_grant_while_access_is_suspended() {
         group.in_sync().await;
         group.switch_to(3).await;
         assert_has(&group.nodes.wait_logged(3, id).await, text);
+        // The first script is cancelled even though the queue is empty.
+        if queue == "Q" {
+            group.put_all("Q", 0..2).await;
+        }
         assert_eq!(group.numbers(queue).await, [0, 1]);
         group.switch_to(1).await;
     }

@@ -116,11 +116,14 @@ pub fn early_grants(
 }
 
 /// Whether the script would let applications or a sender reach `queue` again, after it has failed to empty it.
+///
+/// Unless `counts_new_callers`, admitting applications counts only after the script has locked some out.
 #[must_use]
 pub fn resumes_access(
     before: &QueueManager,
     commands: &[String],
     queue: &QueueName,
+    counts_new_callers: bool,
     was_stopped: impl Fn(&ChannelName) -> bool,
 ) -> bool {
     let mut stopped = BTreeSet::new();
@@ -146,7 +149,8 @@ pub fn resumes_access(
         drop(state.apply(action));
         let states = [previous.queue_manager(), state.queue_manager()];
         has_tried
-            && (admits_more_callers(states)
+            && ((admits_more_callers(states)
+                && (counts_new_callers || admits_more_callers([states[0], before])))
                 || key.is_some_and(|it| !lifted_inhibitions(states, &it, queue).is_empty()))
     })
 }

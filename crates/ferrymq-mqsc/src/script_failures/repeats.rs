@@ -138,7 +138,7 @@ pub fn sets_partner(statement: &Statement) -> bool {
             .any(|it| sets_any(statement, it))
 }
 
-/// Whether a command can bring readers and messages together on the queue that has these `names`.
+/// Whether a command can add a reader to the queue that has these `names`, or moves messages to it.
 fn sets_reader(statement: &Statement, state: &QueueManager, names: &BTreeSet<QueueName>) -> bool {
     if !records_decide(state) {
         matches!(statement, Statement::AlterQueueManager { .. })

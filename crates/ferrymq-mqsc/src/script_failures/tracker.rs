@@ -5,14 +5,38 @@ mod rules;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_objects::QueueManager;
-use ferrymq_types::QueueName;
+use ferrymq_types::{ChannelName, QueueName};
 
 use super::emptying::{Method, queue_to_empty};
 use super::leftovers::Remainder;
 use super::repeats::Repeats;
 use crate::routes::{Place, Route, is_local};
 use crate::{InterimAccess, Statement, parse};
-use rules::{Intent, Leftover};
+
+/// What the script meant to do with leftovers.
+#[derive(PartialEq)]
+enum Intent {
+    /// The places that they were to reach.
+    Move(BTreeSet<Place>),
+    Discard,
+    /// A `DELETE` without `PURGE` leaves messages to their readers.
+    Keep,
+}
+
+struct Leftover {
+    intent: Intent,
+    is_here: bool,
+    /// A later `MOVE` from the queue is meant for them.
+    may_move: bool,
+    /// The other queues from which the script has moved them here.
+    origins: BTreeSet<QueueName>,
+    /// The script had given them new access when it tried to empty the queue.
+    has_early_grant: bool,
+    /// An earlier run may have done so.
+    may_have_early_grant: bool,
+    /// The senders to which an earlier run may have given another partner.
+    senders: BTreeSet<ChannelName>,
+}
 
 /// The effects of the commands so far on messages.
 pub(super) struct Tracker<'a> {
@@ -226,24 +250,18 @@ impl<'a> Tracker<'a> {
         emptied: Option<&QueueName>,
         repeats: &Repeats<'_>,
     ) -> Option<String> {
-        let (before, [_, state], access) = (self.before, states, &mut self.access);
+        let (states, access) = ([self.before, states[0], states[1]], &mut self.access);
         let key = statement.action().and_then(|it| it.key());
         let mut others = self.leftovers.iter().filter(|(it, _)| Some(*it) != emptied);
         others.find_map(|(queue, it)| {
-            let resumption = if let Statement::StartChannel { name, .. } = statement {
-                it.is_here
-                    .then(|| it.resumed_by_start(access, [before, state], name, queue, repeats))?
-            } else {
-                let key = key.as_ref()?;
-                if let Some(effect) = it.new_access(access, position, states, queue) {
-                    return Some(it.cause(queue, &format!("after this one {effect}")));
-                }
-                let mut found = it.resumed_by_attribute(before, states, key, queue);
-                found.is_any |= it.has_early_grant && access.widens_access(states, queue);
-                found.admits |= it.may_have_early_grant && access.has_new_caller(position, states);
-                found
-            };
-            let effect = it.effect_of(&resumption, access, [before, state], queue)?;
+            let effect = it.exposure(
+                access,
+                position,
+                states,
+                (statement, key.as_ref()),
+                queue,
+                repeats,
+            )?;
             Some(it.cause(queue, &effect))
         })
     }

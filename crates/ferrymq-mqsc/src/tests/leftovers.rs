@@ -529,11 +529,18 @@ fn count_lasting_refusals(
         );
         let grants = early_grants(objects, &script, filled(), Remainder::Here, |_| false);
         assert!(
-            grants.contains_key(&queue) && resumes_access(objects, &script, &queue, |_| false),
+            grants.contains_key(&queue)
+                && resumes_access(objects, &script, &queue, false, |_| false),
             "replica: {script:?}"
         );
         assert!(
-            !resumes_access(objects, script.split_last().unwrap().1, &queue, |_| false),
+            !resumes_access(
+                objects,
+                script.split_last().unwrap().1,
+                &queue,
+                false,
+                |_| false
+            ),
             "{script:?}"
         );
     }
@@ -668,8 +675,24 @@ fn a_command_that_admits_no_application_resumes_no_grant() {
     );
     for is_stopped in [false, true] {
         assert_eq!(
-            resumes_access(node.state.queue_manager(), &script, &queue, |_| is_stopped),
+            resumes_access(node.state.queue_manager(), &script, &queue, false, |_| {
+                is_stopped
+            }),
             is_stopped
+        );
+    }
+}
+
+#[test]
+fn a_new_channel_counts_as_resuming_access_only_on_request() {
+    let (script, queue) = (
+        commands("+OWN;CLEAR QL(OWN);DEFINE CHANNEL(B) CHLTYPE(SVRCONN)"),
+        "OWN".parse().unwrap(),
+    );
+    for counts in [false, true] {
+        assert_eq!(
+            resumes_access(base().queue_manager(), &script, &queue, counts, |_| false),
+            counts
         );
     }
 }

@@ -7,7 +7,7 @@ use ferrymq_mqsc::{
     Remainder, Statement, early_grants, emptied_queue, is_local, parse, purged_queue,
     queue_to_empty, resumes_access,
 };
-use ferrymq_types::QueueManagerName;
+use ferrymq_types::{ChannelName, QueueManagerName};
 use serde::{Deserialize, Serialize};
 
 use super::moves::{filled_queues, is_drained};
@@ -51,9 +51,13 @@ impl EarlyGrants {
             return Ok(found);
         };
         let mut named = BTreeSet::from_iter(written.iter().filter_map(|it| queue_to_empty(it)));
-        let mut shared = named.clone();
-        shared
-            .retain(|it| objects.attributes.uniform_cluster().is_some() && is_local(&objects, it));
+        let mut defined = named.clone();
+        defined.retain(|it| is_local(&objects, it));
+        let shared = objects
+            .attributes
+            .uniform_cluster()
+            .map(|_| defined.clone())
+            .unwrap_or_default();
         for statement in written.iter().flat_map(|it| parse(it)) {
             if let Statement::MoveQueue { to, .. } = statement {
                 named.insert(to);
@@ -62,19 +66,24 @@ impl EarlyGrants {
         let stopped = local.map(|it| it.channels.stopped());
         let filled = filled_queues(&objects, local, named).await;
         let grants = tokio::task::spawn_blocking(move || {
-            [(filled, Remainder::Here), (shared, Remainder::Elsewhere)].map(|(queues, location)| {
-                let mut grants = early_grants(&objects, &written, queues, location, |it| {
-                    !is_replicated && spared.contains(&it)
-                });
+            let is_spared = |it| !is_replicated && spared.contains(&it);
+            let was_stopped =
+                |it: &ChannelName| stopped.as_ref().is_none_or(|all| all.contains(it));
+            let find = |queues, location, counts_new_callers| {
+                let mut grants = early_grants(&objects, &written, queues, location, is_spared);
                 // A replica serves meanwhile, so a grant takes effect at once unless the scripts suspend access.
-                grants.retain(|queue, _| {
+                grants.retain(|it, _| {
                     !is_replicated
-                        || resumes_access(&objects, &written, queue, |it| {
-                            stopped.as_ref().is_none_or(|all| all.contains(it))
-                        })
+                        || resumes_access(&objects, &written, it, counts_new_callers, was_stopped)
                 });
                 grants
-            })
+            };
+            let mut here = find(filled, Remainder::Here, true);
+            if is_replicated {
+                // An empty queue can fill while its readers are locked out.
+                here.extend(find(defined, Remainder::Here, false));
+            }
+            [here, find(shared, Remainder::Elsewhere, true)]
         });
         let [here, elsewhere] = grants.await.map_err(|error| {
             format!("their commands could not be checked ({error}). Report this")

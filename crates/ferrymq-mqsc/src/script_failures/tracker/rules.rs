@@ -5,42 +5,19 @@ use std::collections::BTreeSet;
 use ferrymq_objects::{DefinitionKey, QueueManager};
 use ferrymq_types::{ChannelName, QueueName};
 
-use crate::InterimAccess;
+use super::{Intent, Leftover};
 use crate::admission::serves_applications;
 use crate::interim_access::{inhibitions, lifted_inhibitions};
 use crate::routes::Place;
 use crate::script_failures::repeats::Repeats;
-
-/// What the script meant to do with leftovers.
-#[derive(PartialEq)]
-pub(super) enum Intent {
-    /// The places that they were to reach.
-    Move(BTreeSet<Place>),
-    Discard,
-    /// A `DELETE` without `PURGE` leaves messages to their readers.
-    Keep,
-}
-
-pub(super) struct Leftover {
-    pub(super) intent: Intent,
-    pub(super) is_here: bool,
-    /// A later `MOVE` from the queue is meant for them.
-    pub(super) may_move: bool,
-    /// The other queues from which the script has moved them here.
-    pub(super) origins: BTreeSet<QueueName>,
-    /// The script had given them new access when it tried to empty the queue.
-    pub(super) has_early_grant: bool,
-    /// An earlier run may have done so.
-    pub(super) may_have_early_grant: bool,
-    /// The senders to which an earlier run may have given another partner.
-    pub(super) senders: BTreeSet<ChannelName>,
-}
+use crate::{InterimAccess, Statement};
 
 /// The access to leftovers that a command resumes.
-pub(super) struct Resumption<'a> {
-    pub(super) is_any: bool,
+struct Resumption<'a> {
+    /// It lifts any suspension, including one by this run.
+    resumes: bool,
     /// It admits applications that were kept out before the script, so an earlier run may have refused it.
-    pub(super) admits: bool,
+    admits: bool,
     /// It starts one of [`Leftover::senders`].
     sender: Option<&'a ChannelName>,
 }
@@ -68,7 +45,7 @@ impl Leftover {
     }
 
     /// Describes access that the second of the `states` gives, but not the first. The command at `position` is the first between them.
-    pub(super) fn new_access(
+    fn new_access(
         &self,
         access: &mut InterimAccess<'_>,
         position: usize,
@@ -105,7 +82,33 @@ impl Leftover {
         moved.or_else(|| self.new_access(access, 0, [before, state], queue))
     }
 
-    pub(super) fn resumed_by_start(
+    /// Describes the unsafe effect of a command that leads from `previous` to `state`.
+    pub(super) fn exposure(
+        &self,
+        access: &mut InterimAccess<'_>,
+        position: usize,
+        [before, previous, state]: [&QueueManager; 3],
+        (statement, key): (&Statement, Option<&DefinitionKey>),
+        queue: &QueueName,
+        repeats: &Repeats<'_>,
+    ) -> Option<String> {
+        let resumption = if let Statement::StartChannel { name, .. } = statement {
+            self.is_here
+                .then(|| self.resumed_by_start(access, [before, state], name, queue, repeats))?
+        } else {
+            let (key, states) = (key?, [previous, state]);
+            if let Some(effect) = self.new_access(access, position, states, queue) {
+                return Some(format!("after this one {effect}"));
+            }
+            let mut found = self.resumed_by_attribute(before, states, key, queue);
+            found.resumes |= self.has_early_grant && access.widens_access(states, queue);
+            found.admits |= self.may_have_early_grant && access.has_new_caller(position, states);
+            found
+        };
+        self.effect_of(&resumption, access, [before, state], queue)
+    }
+
+    fn resumed_by_start(
         &self,
         access: &InterimAccess<'_>,
         [before, state]: [&QueueManager; 2],
@@ -115,7 +118,7 @@ impl Leftover {
     ) -> Resumption<'_> {
         let serves = state.channels.contains_key(channel) && serves_applications(state, channel);
         Resumption {
-            is_any: serves
+            resumes: serves
                 || access.has_new_partner([before, state], channel, queue, self.targets()),
             admits: serves && repeats.was_stopped(channel),
             sender: self
@@ -125,7 +128,7 @@ impl Leftover {
         }
     }
 
-    pub(super) fn resumed_by_attribute(
+    fn resumed_by_attribute(
         &self,
         before: &QueueManager,
         states: [&QueueManager; 2],
@@ -136,21 +139,21 @@ impl Leftover {
         let first = inhibitions(before, key, queue).unwrap_or_default();
         let lifts = |keywords: &[&str]| first.intersection(&lifted).any(|it| keywords.contains(it));
         Resumption {
-            is_any: !lifted.is_empty(),
+            resumes: !lifted.is_empty(),
             admits: lifts(&["GET", "MAXINST", "MAXINSTC"]),
             sender: self.senders.first().filter(|_| lifts(&["GET", "TRIGGER"])),
         }
     }
 
     /// `None` if it is safe.
-    pub(super) fn effect_of(
+    fn effect_of(
         &self,
         resumption: &Resumption<'_>,
         access: &mut InterimAccess<'_>,
         [before, state]: [&QueueManager; 2],
         queue: &QueueName,
     ) -> Option<String> {
-        if resumption.is_any
+        if resumption.resumes
             && self.has_early_grant
             && let Some(effect) = self.access_since_start(access, [before, state], queue)
         {
