@@ -15,8 +15,8 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_objects::{
-    Action, AuthorityObject, AuthorityProfile, DefinitionKey, KeptKind, ObjectClass, Queue,
-    QueueManager,
+    Action, AuthorityObject, AuthorityProfile, DefinitionKey, DeleteKind, KeptKind, ObjectClass,
+    ObjectKind, Queue, QueueManager,
 };
 use ferrymq_types::{ChannelName, QueueName, ReasonCode, mqrccf};
 
@@ -38,8 +38,7 @@ pub use unchecked_script::UncheckedScript;
 pub struct ScriptFailures {
     restrictions: Restrictions,
     stopped: BTreeSet<ChannelName>,
-    /// Whether an earlier run may have left an early grant in the definitions.
-    may_repeat_grants: bool,
+    is_startup: bool,
     /// The commands that `restrictions` lacks, because they were going to fail.
     omitted: BTreeMap<usize, String>,
     /// The failed commands, and the removals of records that are withheld after a failed deletion. A failed `MOVE` counts as run, because it may have begun.
@@ -52,6 +51,8 @@ pub struct ScriptFailures {
     remainders: leftovers::Remainders,
     /// The first command that was withheld because of a remainder, and the cause.
     first_for_leftovers: Option<(usize, String)>,
+    /// Before this position, revocations and deletions of channels or aliases may suspend access for an early grant, so they run even if it cannot be restored.
+    suspensions_end: usize,
     needs_update: bool,
     /// The commands before this position have run.
     next: usize,
@@ -64,7 +65,7 @@ impl ScriptFailures {
         Self {
             restrictions,
             stopped,
-            may_repeat_grants: true,
+            is_startup: false,
             omitted: BTreeMap::new(),
             failed: BTreeSet::new(),
             missed: BTreeSet::new(),
@@ -72,16 +73,18 @@ impl ScriptFailures {
             withheld: BTreeMap::new(),
             remainders: BTreeMap::new(),
             first_for_leftovers: None,
+            suspensions_end: 0,
             needs_update: false,
             next: 0,
         }
     }
 
-    /// For a startup script, whose node has checked the [`early_grants`](early_grants()) before each run.
+    /// For a startup script. Its own [`early_grants()`] are checked before it runs, and no operator is there to repeat a refused command.
+    /// So a repeated grant counts only if the script finds access already suspended.
     #[must_use]
     pub fn at_startup(restrictions: Restrictions, stopped: BTreeSet<ChannelName>) -> Self {
         Self {
-            may_repeat_grants: false,
+            is_startup: true,
             ..Self::new(restrictions, stopped)
         }
     }
@@ -245,7 +248,7 @@ impl ScriptFailures {
             });
             found.values_mut().for_each(|it| *it = refusal(it));
             if found.is_empty() {
-                found = leftovers::unsafe_commands(self, &script);
+                (found, self.suspensions_end) = leftovers::unsafe_commands(self, &script);
                 if self.first_for_leftovers.is_none() {
                     self.first_for_leftovers = found.clone().pop_first();
                 }
@@ -258,7 +261,10 @@ impl ScriptFailures {
             if found.is_empty() {
                 return;
             }
-            let deletions = dependents::premature_deletions(&script, &found).split_off(&next);
+            let mut deletions = dependents::premature_deletions(&script, &found).split_off(&next);
+            deletions.retain(|it, _| {
+                *it >= self.suspensions_end || !script.get(it).is_some_and(deletes_channel_or_alias)
+            });
             found.extend(
                 deletions
                     .iter()
@@ -322,11 +328,10 @@ impl ScriptFailures {
                 format!("this one would lead to an unsafe state: {it}"),
             )
         }));
-        found.extend(
-            access.losses().filter(|(it, _)| {
-                matches!(script.get(it), Some(Statement::ChangeAuthorities { .. }))
-            }),
-        );
+        found.extend(access.losses().filter(|(it, _)| {
+            *it >= self.suspensions_end
+                && matches!(script.get(it), Some(Statement::ChangeAuthorities { .. }))
+        }));
         found.extend(misdirected.map(|it| {
             (
                 it,
@@ -366,6 +371,10 @@ impl ScriptFailures {
         }
         found
     }
+}
+
+fn deletes_channel_or_alias(statement: &Statement) -> bool {
+    matches!(statement, Statement::Delete { kind, .. } if kind.class() == ObjectClass::Channel || *kind == DeleteKind::Kind(ObjectKind::AliasQueue))
 }
 
 fn refusal(cause: &str) -> String {

@@ -258,7 +258,7 @@ fn regression_an_import_has_the_result_of_the_commands_that_it_reports_as_accept
         assert_eq!(one, other, "{script}\n{out}");
     }
     assert!(
-        runs >= 10 && withheld.starts_with(&[1, 1]),
+        runs >= 10 && withheld.starts_with(&[2, 1]),
         "{runs} {withheld:?}"
     );
 }
@@ -399,7 +399,7 @@ fn regression_neither_a_second_run_nor_a_concurrent_change_hides_an_early_grant(
     let script = r#"
         grant() { echo "SET AUTHREC PROFILE('$1') OBJTYPE(QUEUE) GROUP('$2') AUTHADD(GET)"; }
         echo "ALTER QMGR AUTHREC(ENABLED); DEFINE QLOCAL('a-1'); DEFINE CHANNEL(APP) CHLTYPE(SVRCONN); $(grant 'V*' g)" >start.mqsc; serve
-        ferrymq put a-1 kept
+        ferrymq put a-1 kept --persistent
         is_stopped() { ferrymq mqsc -e 'DISPLAY CHSTATUS(APP)' | grep 'STATUS(STOPPED)'; }
         printf '%s\n' 'STOP CHANNEL(APP)' "DEFINE QALIAS(VIA) TARGET('a-1')" "DELETE QLOCAL('a-1')" "DEFINE QLOCAL('a-1')" 'START CHANNEL(APP)' >script
         for command in 'mqsc -f' 'config import --from ibm'; do
@@ -407,6 +407,8 @@ fn regression_neither_a_second_run_nor_a_concurrent_change_hides_an_early_grant(
                 ferrymq $command script | grep FMQ8317E
                 is_stopped
             done
+            stop; sed -i 's/, strict = true//' node.toml; cp script start.mqsc; serve
+            is_stopped
             ferrymq mqsc -e 'DELETE QALIAS(VIA); START CHANNEL(APP)'
         done
 

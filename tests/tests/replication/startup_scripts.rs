@@ -159,3 +159,34 @@ async fn regression_a_replica_makes_no_early_grant_while_access_is_suspended() {
         group.switch_to(1).await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn regression_a_skipped_purge_does_not_release_messages_to_an_earlier_grant() {
+    let mut group = Group::start_for_elections().await;
+    group.put_all("Q", 0..1).await;
+    let script = group.nodes.path("start.mqsc");
+    // What remains of a run whose CLEAR has failed.
+    let head = "ALTER QLOCAL(Q) GET(DISABLED)\nALTER QMGR AUTHREC(DISABLED)";
+    std::fs::write(&script, head).unwrap();
+    group.run(3, &format!("mqsc -f {}", script.display()));
+    std::fs::write(
+        &script,
+        format!("{head}\nCLEAR QLOCAL(Q)\nALTER QLOCAL(Q) GET(ENABLED)"),
+    )
+    .unwrap();
+    group.terminate(3);
+    group
+        .nodes
+        .configure(3, "autoconfig", &format!("mqsc = ['{}']", script.display()));
+    group.declare_fault(1, &["FMQ9113W", "FMQ9109W", "FMQ9048W"]);
+    group.restart(3);
+    group.in_sync().await;
+    group.switch_to(3).await;
+    group.nodes.wait_logged(3, "FMQ9048W").await;
+    assert_has(&group.nodes.logged(3), "CLEAR QLOCAL(Q) is skipped");
+    assert_has(
+        &String::from_utf8_lossy(&group.nodes.run_line(3, "config autoconfig").stdout),
+        "may have left messages on Q",
+    );
+    assert_has(&group.run(3, "config export"), "GET(DISABLED)");
+}

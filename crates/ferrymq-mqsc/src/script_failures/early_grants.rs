@@ -117,13 +117,13 @@ pub fn early_grants(
 
 /// Whether the script would let applications or a sender reach `queue` again, after it has failed to empty it.
 ///
-/// Unless `counts_new_callers`, admitting applications counts only after the script has locked some out.
+/// Unless the queue `has_messages` already, only the end of a suspension counts.
 #[must_use]
 pub fn resumes_access(
     before: &QueueManager,
     commands: &[String],
     queue: &QueueName,
-    counts_new_callers: bool,
+    has_messages: bool,
     was_stopped: impl Fn(&ChannelName) -> bool,
 ) -> bool {
     let mut stopped = BTreeSet::new();
@@ -136,11 +136,11 @@ pub fn resumes_access(
             stopped.insert(name.clone());
         } else if let Some(Statement::StartChannel { name, .. }) = &statement {
             let objects = state.queue_manager();
+            let is_stopped = stopped.contains(name) || was_stopped(name);
+            let admits = objects.channels.contains_key(name) && serves_applications(objects, name);
+            let sends = sent_queue(objects, name).as_ref() == Some(queue);
             return has_tried
-                && objects.channels.contains_key(name)
-                && ((serves_applications(objects, name)
-                    && (stopped.contains(name) || was_stopped(name)))
-                    || sent_queue(objects, name).as_ref() == Some(queue));
+                && ((admits && is_stopped) || (sends && (is_stopped || has_messages)));
         }
         let Some(action) = statement.and_then(|it| it.action()) else {
             return false;
@@ -150,7 +150,7 @@ pub fn resumes_access(
         let states = [previous.queue_manager(), state.queue_manager()];
         has_tried
             && ((admits_more_callers(states)
-                && (counts_new_callers || admits_more_callers([states[0], before])))
+                && (has_messages || admits_more_callers([states[0], before])))
                 || key.is_some_and(|it| !lifted_inhibitions(states, &it, queue).is_empty()))
     })
 }

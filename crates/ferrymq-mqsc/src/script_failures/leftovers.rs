@@ -42,12 +42,13 @@ impl Remainder {
 pub(super) type Remainders = BTreeMap<usize, (String, Remainder)>;
 
 /// The remaining commands that would expose or misdirect leftovers, each with the cause.
+/// Also returns the position of the last command that has left messages after an early grant, or 0.
 ///
 /// `script` has the commands that have run or are going to. Those without a remainder are expected to succeed.
 pub(super) fn unsafe_commands(
     failures: &ScriptFailures,
     script: &BTreeMap<usize, Statement>,
-) -> BTreeMap<usize, String> {
+) -> (BTreeMap<usize, String>, usize) {
     let (restrictions, remainders) = (&failures.restrictions, &failures.remainders);
     let (mut state, intended) = (restrictions.before().clone(), restrictions.intended());
     let before = restrictions.before().queue_manager();
@@ -68,7 +69,8 @@ pub(super) fn unsafe_commands(
         Tracker::new(before, intended, commands.iter().copied()),
         BTreeMap::new(),
     );
-    let mut repeats = Repeats::new(&failures.stopped, failures.may_repeat_grants);
+    let mut last_failure = 0;
+    let mut repeats = Repeats::new(&failures.stopped, failures.is_startup);
     for statement in restrictions.earlier().iter().flat_map(|it| parse(it)) {
         tracker.note_target(before, &statement);
         repeats.note(statement);
@@ -121,6 +123,9 @@ pub(super) fn unsafe_commands(
         };
         tracker.note_remainder(position, objects, (queue.clone(), method), remainder);
         tracker.note_repeats(objects, &queue, &repeats);
+        if tracker.has_early_grant(&queue) {
+            last_failure = position;
+        }
     }
-    found
+    (found, last_failure)
 }

@@ -9,7 +9,9 @@ use ferrymq_objects::{
 use ferrymq_types::{ChannelName, Glob, QueueName};
 
 use crate::admission::{Admission, CHANNEL_IDENTITY, CHANNEL_LIMITS};
-use crate::interim_access::{failure_traffic, follows_dead_letter_rules, reads};
+use crate::interim_access::{
+    admits_more_callers, failure_traffic, follows_dead_letter_rules, reads,
+};
 use crate::routes::{Place, Route, sent_queue};
 use crate::{InterimAccess, Statement, StopStatus};
 
@@ -17,16 +19,16 @@ use crate::{InterimAccess, Statement, StopStatus};
 pub(super) struct Repeats<'a> {
     commands: Vec<(Statement, Option<DefinitionKey>)>,
     stopped: &'a BTreeSet<ChannelName>,
-    may_repeat_grants: bool,
+    is_startup: bool,
 }
 
 impl<'a> Repeats<'a> {
     /// Takes the channels that were `stopped` before the script.
-    pub(super) const fn new(stopped: &'a BTreeSet<ChannelName>, may_repeat_grants: bool) -> Self {
+    pub(super) const fn new(stopped: &'a BTreeSet<ChannelName>, is_startup: bool) -> Self {
         Self {
             commands: Vec::new(),
             stopped,
-            may_repeat_grants,
+            is_startup,
         }
     }
 
@@ -35,21 +37,37 @@ impl<'a> Repeats<'a> {
         self.commands.push((statement, key));
     }
 
-    pub(super) const fn may_repeat_grants(&self) -> bool {
-        self.may_repeat_grants
-    }
-
-    pub(super) fn was_stopped(&self, channel: &ChannelName) -> bool {
-        self.stopped.contains(channel)
+    pub(super) const fn stopped(&self) -> &BTreeSet<ChannelName> {
+        self.stopped
     }
 
     /// Whether an earlier run may have refused to start `channel`. It would have left it stopped, or else inactive.
     pub(super) fn may_have_refused_start(&self, channel: &ChannelName) -> bool {
-        let commands = || self.commands.iter().map(|(it, _)| it);
-        let stops = |it: &Statement| matches!(it, Statement::StopChannel { name, status: StopStatus::Stopped, .. } if name == channel);
-        // The STOP of that run may not have found the channel.
-        let defines = |it: &Statement| matches!(it, Statement::Define { kind, name, .. } if kind.is_channel() && name == channel.as_str());
-        self.was_stopped(channel) || !commands().any(stops) || commands().any(defines)
+        let ends_stopped = self.commands.iter().rev().find_map(|(it, _)| {
+            let stops = matches!(it, Statement::StopChannel { name, status: StopStatus::Stopped, .. } if name == channel);
+            // A STOP before it may not have found the channel.
+            let defines = matches!(it, Statement::Define { kind, name, .. } if kind.is_channel() && name == channel.as_str());
+            (stops || defines).then_some(stops)
+        });
+        self.stopped.contains(channel) || !(self.is_startup || ends_stopped == Some(true))
+    }
+
+    /// Whether an earlier run may have refused to admit applications by a change of `key`, after its first `count` commands.
+    pub(super) fn may_have_refused_callers(
+        &self,
+        count: usize,
+        key: &DefinitionKey,
+        [before, previous]: [&QueueManager; 2],
+    ) -> bool {
+        let may_suspend = |(it, changed): &(Statement, Option<DefinitionKey>)| {
+            matches!(it, Statement::StopChannel { name, .. } if self.stopped.contains(name))
+                || (changed.as_ref() == Some(key) && !admits_more_callers([previous, before]))
+        };
+        !self.is_startup || self.commands.iter().take(count).any(may_suspend)
+    }
+
+    pub(super) const fn count(&self) -> usize {
+        self.commands.len()
     }
 
     /// The senders of `queue` whose partners the commands set.

@@ -34,6 +34,8 @@ struct Leftover {
     has_early_grant: bool,
     /// An earlier run may have done so.
     may_have_early_grant: bool,
+    /// The number of commands in [`Repeats`] at that time.
+    preceding: usize,
     /// The senders to which an earlier run may have given another partner.
     senders: BTreeSet<ChannelName>,
 }
@@ -137,7 +139,11 @@ impl<'a> Tracker<'a> {
         }
         let ends = places
             .into_iter()
-            .filter(|it| it.queue() != Some(from))
+            // An undefined name may be misspelt, and has readers only through generic records.
+            .filter(|it| {
+                it.queue()
+                    .is_none_or(|it| it != from && is_local(state, it))
+            })
             .filter_map(|it| self.final_place(it, position))
             .collect();
         self.targets.insert(from.clone(), ends);
@@ -201,6 +207,7 @@ impl<'a> Tracker<'a> {
             origins: self.origins.get(&queue).cloned().unwrap_or_default(),
             has_early_grant: false,
             may_have_early_grant: false,
+            preceding: 0,
             senders: BTreeSet::new(),
         };
         leftover.has_early_grant = leftover
@@ -219,14 +226,17 @@ impl<'a> Tracker<'a> {
         let Some(it) = self.leftovers.get_mut(queue) else {
             return;
         };
-        it.may_have_early_grant = repeats.may_repeat_grants()
-            && (repeats.may_add_reader(&self.access, state, queue, it.targets())
-                || (it.intent != Intent::Keep
-                    && repeats.may_add_route(&self.access, state, queue, it.targets())));
-        // The senders of a single copy can run even while an early grant keeps it from serving.
-        if repeats.may_repeat_grants() || !it.readers_stay() {
-            it.senders = repeats.senders(state, queue);
-        }
+        it.may_have_early_grant = repeats.may_add_reader(&self.access, state, queue, it.targets())
+            || (it.intent != Intent::Keep
+                && repeats.may_add_route(&self.access, state, queue, it.targets()));
+        it.preceding = repeats.count();
+        it.senders = repeats.senders(state, queue);
+    }
+
+    pub(super) fn has_early_grant(&self, queue: &QueueName) -> bool {
+        self.leftovers
+            .get(queue)
+            .is_some_and(|it| it.has_early_grant)
     }
 
     /// Describes the access to the leftovers of `queue` that remains of an early grant.

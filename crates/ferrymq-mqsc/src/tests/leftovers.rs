@@ -1,5 +1,7 @@
 //! Scripts that fail to empty a queue.
 
+mod early_grants;
+
 use std::collections::BTreeSet;
 
 use ferrymq_types::{ChannelName, QueueName, ReasonCode};
@@ -10,7 +12,7 @@ use super::interim_access::reachable;
 use super::unpurged::{base, filled};
 use crate::{
     Rehearsal, Remainder, Restrictions, RunningScript, ScriptFailures, Statement, early_grants,
-    parse, purged_queue, queue_to_empty, resumes_access,
+    parse, purged_queue, queue_to_empty,
 };
 
 /// `!` fails, `~` moves only some messages, `^` leaves those on other members, and `-` is withheld. `+Q` lets Eve get from `Q`.
@@ -62,31 +64,11 @@ STOP CHANNEL(OUT);!CLEAR QL(X);-ALTER CHANNEL(OUT) CHLTYPE(SDR) CONNAME('b');-MO
 STOP CHANNEL(OUT);ALTER CHANNEL(OUT) CHLTYPE(SDR) CONNAME('b');!CLEAR QL(X);-START CHANNEL(OUT)
 STOP CHANNEL(OUT);!CLEAR QL(X);ALTER CHANNEL(OUT) CHLTYPE(SDR) HBINT(1);START CHANNEL(OUT)";
 
-const CONNECT: &str = "SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('eve') AUTHADD(CONNECT)";
-
-/// The ways to suspend and resume the access of applications to the queue `$`.
-const SUSPENSIONS: [(&str, &str); 6] = [
-    ("STOP CHANNEL(A)", "START CHANNEL(A)"),
-    (
-        "ALTER QL(PAY.EU) GET(DISABLED);ALTER QL(OPEN) GET(DISABLED)",
-        "ALTER QL($) GET(ENABLED)",
-    ),
-    (
-        "ALTER CHANNEL(A) CHLTYPE(SVRCONN) MAXINST(0)",
-        "ALTER CHANNEL(A) CHLTYPE(SVRCONN) MAXINST(9)",
-    ),
-    ("DELETE CHANNEL(A)", "DEFINE CHANNEL(A) CHLTYPE(SVRCONN)"),
-    (
-        "SET CHLAUTH(A) TYPE(ADDRESSMAP) ADDRESS('*') USERSRC(NOACCESS)",
-        "SET CHLAUTH(A) TYPE(ADDRESSMAP) ACTION(REMOVEALL)",
-    ),
-    ("DELETE AUTHREC OBJTYPE(QMGR) PRINCIPAL('eve')", CONNECT),
-];
-
 #[derive(Clone, Copy)]
 enum Guard {
     None,
     Whole,
+    Startup,
     Running,
 }
 
@@ -183,7 +165,12 @@ fn run_on(node: &mut Node, earlier: &[String], script: &str, guard: Guard) -> Ou
         stopped,
     } = node;
     let (before, commands) = (state.clone(), commands(script));
-    let mut failures = ScriptFailures::new(
+    let create = if matches!(guard, Guard::Startup) {
+        ScriptFailures::at_startup
+    } else {
+        ScriptFailures::new
+    };
+    let mut failures = create(
         Restrictions::after(before.queue_manager(), &commands, earlier),
         stopped.clone(),
     );
@@ -200,7 +187,7 @@ fn run_on(node: &mut Node, earlier: &[String], script: &str, guard: Guard) -> Ou
         };
         let is_withheld = match guard {
             Guard::None => false,
-            Guard::Whole => {
+            Guard::Whole | Guard::Startup => {
                 failures.update(position);
                 failures.withheld().contains_key(&position)
             }
@@ -367,285 +354,6 @@ fn whichever_moves_and_purges_fail_no_message_gets_a_reader_that_success_would_h
 }
 
 #[test]
-fn regression_suspended_access_is_not_resumed_for_a_reader_who_was_added_meanwhile() {
-    let mut before = base();
-    super::interim_access::run(&mut before, CONNECT);
-    for (suspend, resume) in SUSPENSIONS {
-        for (middle, queue, is_withheld) in [
-            ("+$;!CLEAR QL($)", "PAY.EU", true),
-            ("+IN;~MOVE QL($) TOQLOCAL(EMPTY)", "PAY.EU", true),
-            ("+$;DELETE QL($)", "PAY.EU", true),
-            (
-                "MOVE QL(PAY.EU) TOQLOCAL($);!MOVE QL($) TOQLOCAL(EMPTY)",
-                "OPEN",
-                true,
-            ),
-            ("+$;CLEAR QL($)", "PAY.EU", false),
-            ("!CLEAR QL($);!CLEAR QL(OWN)", "PAY.EU", false),
-            ("+$;~MOVE QL($) TOQLOCAL(OPEN)", "PAY.EU", false),
-            (
-                "+$;!CLEAR QL($);DELETE AUTHREC PROFILE($) #",
-                "PAY.EU",
-                false,
-            ),
-        ] {
-            let script = format!("{suspend};{middle};{resume}").replace('$', queue);
-            let last = script.matches(';').count();
-            assert_eq!(
-                run(&before, &script, Guard::Whole).withheld,
-                is_withheld.then_some(last).as_slice(),
-                "{script}"
-            );
-        }
-    }
-}
-
-#[test]
-fn regression_a_repeated_script_does_not_resume_the_access_that_it_has_withheld() {
-    let mut before = base();
-    super::interim_access::run(
-        &mut before,
-        "DEFINE CHANNEL(STOPPED) CHLTYPE(SVRCONN);ALTER QL(OWN) GET(DISABLED)",
-    );
-    for (first, withheld) in [
-        ("!CLEAR QL(OWN)", vec![2, 3]),
-        ("!MOVE QL(OWN) TOQLOCAL(OPEN)", vec![]),
-    ] {
-        let script = format!("+OWN;{first};START CHANNEL(STOPPED);ALTER QL(OWN) GET(ENABLED)");
-        assert_eq!(
-            run(&before, &script, Guard::Whole).withheld,
-            withheld,
-            "{script}"
-        );
-    }
-}
-
-#[test]
-fn a_grant_counts_as_early_only_if_leftovers_would_have_unintended_readers() {
-    for (script, expected) in [
-        (
-            "DELETE QL(OWN);MOVE QL(PAY.EU) TOQLOCAL(OWN) TYPE(ADD);DELETE QL(OWN)",
-            "OWN",
-        ),
-        ("DELETE QL(PAY.EU);+PAY.EU;DELETE QL(PAY.EU)", ""),
-        (
-            "MOVE QL(PAY.EU) TOQLOCAL(X);MOVE QL(PAY.EU) TOQLOCAL(OPEN);MOVE QL(OPEN) TOQLOCAL(EMPTY)",
-            "OPEN",
-        ),
-        (
-            "+PAY.EU;MOVE QL(PAY.EU) TOQLOCAL(EMPTY);DELETE QL(PAY.EU);DEFINE QL(PAY.EU);MOVE QL(EMPTY) TOQLOCAL(PAY.EU);+PAY.EU",
-            "",
-        ),
-        (
-            "+PAY.EU;DELETE QL(PAY.EU);DELETE AUTHREC PROFILE(PAY.EU) #",
-            "",
-        ),
-        (
-            "DEFINE QL(T) BOQNAME(OPEN);MOVE QL(PAY.EU) TOQLOCAL(T);MOVE QL(T) TOQLOCAL(EMPTY)",
-            "T",
-        ),
-        (
-            "+PAY.EU;MOVE QL(PAY.EU) TOQLOCAL(EMPTY);DELETE QL(PAY.EU) PURGE",
-            "PAY.EU",
-        ),
-        ("ALTER QL(PAY.EU) BOQNAME(OPEN);CLEAR QL(PAY.EU)", "PAY.EU"),
-        (
-            "DEFINE CHANNEL(B) CHLTYPE(SVRCONN);CLEAR QL(OWN);CLEAR QL(X)",
-            "OWN",
-        ),
-        (
-            "+PAY.EU;MOVE QL(PAY.EU) TOQLOCAL(EMPTY);CLEAR QL(PAY.EU);+EMPTY",
-            "",
-        ),
-        (
-            "+PAY.EU;CLEAR QL(PAY.EU);DELETE AUTHREC PROFILE(PAY.EU) #",
-            "",
-        ),
-        (
-            "+EMPTY;CLEAR QL(EMPTY);+OWN;CLEAR QL(OWN);CLEAR QL(PAY.EU);+PAY.EU",
-            "",
-        ),
-        (
-            "DEFINE QL(T);+T;MOVE QL(OWN) TOQLOCAL(T);DELETE QL(OWN);DEFINE QL(OWN);+OWN;MOVE QL(T) TOQLOCAL(OWN);DELETE QL(T)",
-            "",
-        ),
-    ] {
-        let grants = early_grants(
-            base().queue_manager(),
-            &commands(script),
-            filled(),
-            Remainder::Here,
-            |_| false,
-        );
-        assert_eq!(
-            String::from_iter(grants.keys().map(QueueName::as_str)),
-            expected,
-            "{script}"
-        );
-    }
-}
-
-/// If a first run refuses `resume`, so must a second run, and one that has lost the first definitions. Returns how often it does.
-fn count_lasting_refusals(
-    before: &Rehearsal,
-    queue: &str,
-    grant: &str,
-    (suspend, resume): (&str, &str),
-) -> usize {
-    let failures = [
-        "!CLEAR QL($)",
-        "~MOVE QL($) TOQLOCAL(EMPTY) TYPE(ADD)",
-        "DELETE QL($);DEFINE QL($)",
-        "^CLEAR QL($)",
-    ];
-    let is_refused = |node: &mut Node, earlier: &[String], script: &str, guard| {
-        run_on(node, earlier, script, guard)
-            .withheld
-            .contains(&script.matches(';').count())
-    };
-    let mut count = 0;
-    for failure in failures {
-        let [head, tail] =
-            [[suspend, grant], [failure, resume]].map(|it| it.join(";").replace('$', queue));
-        let (script, mut node) = (format!("{head};{tail}"), Node::new(before));
-        if !is_refused(&mut node, &[], &script, Guard::Whole) {
-            continue;
-        }
-        count += 1;
-        assert!(
-            is_refused(&mut node, &[], &script, Guard::Whole),
-            "second run: {script}"
-        );
-        let mut node = Node::new(before);
-        run_on(&mut node, &[], &head, Guard::None);
-        assert!(
-            is_refused(&mut node, &commands(&head), &tail, Guard::Running),
-            "late export: {script}"
-        );
-        let (objects, script, queue) = (
-            before.queue_manager(),
-            commands(&script),
-            queue.parse().unwrap(),
-        );
-        let grants = early_grants(objects, &script, filled(), Remainder::Here, |_| false);
-        assert!(
-            grants.contains_key(&queue)
-                && resumes_access(objects, &script, &queue, false, |_| false),
-            "replica: {script:?}"
-        );
-        assert!(
-            !resumes_access(
-                objects,
-                script.split_last().unwrap().1,
-                &queue,
-                false,
-                |_| false
-            ),
-            "{script:?}"
-        );
-    }
-    count
-}
-
-#[test]
-fn regression_no_later_run_resumes_access_for_an_early_grant() {
-    for (setup, queue, grant) in [
-        ("PING QMGR", "PAY.EU", "+$"),
-        ("PING QMGR", "PAY.EU", "+PAY.*"),
-        ("PING QMGR", "PAY.EU", "+IN"),
-        ("+VIA", "PAY.EU", "DEFINE QALIAS(VIA) TARGET($)"),
-        (
-            "+PAY.*;SET AUTHREC PROFILE(PAY.EU) # AUTHADD(NONE)",
-            "PAY.EU",
-            "DELETE AUTHREC PROFILE($) #",
-        ),
-        ("PING QMGR", "PAY.EU", "ALTER QMGR AUTHREC(DISABLED)"),
-        ("PING QMGR", "OPEN", "MOVE QL(PAY.EU) TOQLOCAL($) TYPE(ADD)"),
-        ("PING QMGR", "PAY.EU", "ALTER QL($) BOQNAME(OPEN)"),
-        ("PING QMGR", "PAY.EU", "ALTER QMGR DEADQ(OPEN)"),
-        (
-            "DEFINE QL(BO);ALTER QL(PAY.EU) BOQNAME(BO)",
-            "PAY.EU",
-            "+BO",
-        ),
-        (
-            "ALTER QL(PAY.EU) BOQNAME(R)",
-            "PAY.EU",
-            "DEFINE QREMOTE(R) RNAME(R) RQMNAME(X)",
-        ),
-        (
-            "ALTER QMGR DEADQ(PAY.EU)",
-            "PAY.EU",
-            "DEFINE DLQRULE(R) SEQ(1) DLQACT(RETRY)",
-        ),
-        ("+PAY.EU", "PAY.EU", "DEFINE CHANNEL(B) CHLTYPE(SVRCONN)"),
-    ] {
-        let mut node = Node::new(&base());
-        assert!(!run_on(&mut node, &[], &format!("{CONNECT};{setup}"), Guard::None).has_failure);
-        for suspension in SUSPENSIONS {
-            // Without authority checks, deleting a record suspends nothing.
-            let suspends = !(grant.contains("DISABLED") && suspension.1 == CONNECT);
-            assert_eq!(
-                count_lasting_refusals(&node.state, queue, grant, suspension) > 0,
-                suspends,
-                "{grant} {suspension:?}"
-            );
-        }
-    }
-}
-
-#[test]
-fn regression_no_later_run_releases_leftovers_to_a_new_partner() {
-    let mut before = base();
-    super::interim_access::run(
-        &mut before,
-        "ALTER QL(X) TRIGGER;ALTER CHANNEL(OUT) CHLTYPE(SDR) SSLCIPH(ANY) SSLPEER('CN=a')",
-    );
-    for (channel, grant) in [
-        ("OUT", "ALTER CHANNEL(OUT) CHLTYPE(SDR) CONNAME('b')"),
-        ("OUT", "ALTER CHANNEL(OUT) CHLTYPE(SDR) SSLPEER('CN=b')"),
-        (
-            "NEW",
-            "DEFINE CHANNEL(NEW) CHLTYPE(SDR) CONNAME('b') XMITQ(X)",
-        ),
-    ] {
-        let [stop, start] = ["STOP", "START"].map(|it| format!("{it} CHANNEL({channel})"));
-        for suspension in [
-            (stop.as_str(), start.as_str()),
-            ("PING QMGR", &start),
-            (
-                "ALTER QL(X) GET(DISABLED) NOTRIGGER",
-                "ALTER QL(X) GET(ENABLED)",
-            ),
-            ("ALTER QL(X) NOTRIGGER", "ALTER QL(X) TRIGGER"),
-        ] {
-            assert!(
-                count_lasting_refusals(&before, "X", grant, suspension) >= 3,
-                "{grant} {suspension:?}"
-            );
-        }
-    }
-}
-
-#[test]
-fn regression_a_move_to_the_target_of_a_reused_scratch_queue_is_known_to_fail() {
-    let script = commands(
-        "DEFINE QL(T);DEFINE QL(U);MOVE QL(X) TOQLOCAL(T);MOVE QL(T) TOQLOCAL(U);MOVE QL(OWN) TOQLOCAL(T);MOVE QL(T) TOQLOCAL(EMPTY);+PAY.EU;MOVE QL(PAY.EU) TOQLOCAL(EMPTY)",
-    );
-    let grants = early_grants(
-        base().queue_manager(),
-        &script,
-        filled(),
-        Remainder::Here,
-        |_| false,
-    );
-    assert_eq!(
-        grants[&QueueName::new("PAY.EU").unwrap()].position,
-        script.len()
-    );
-}
-
-#[test]
 fn a_script_that_is_read_while_it_runs_gets_the_same_refusals() {
     let mut before = base();
     super::interim_access::run(&mut before, "DEFINE QL(BO);ALTER QL(PAY.EU) BOQNAME(BO)");
@@ -656,43 +364,5 @@ fn a_script_that_is_read_while_it_runs_gets_the_same_refusals() {
         let [whole, running] =
             [Guard::Whole, Guard::Running].map(|it| run(&before, script, it).withheld);
         assert_eq!(whole, running, "{script}");
-    }
-}
-
-#[test]
-fn a_command_that_admits_no_application_resumes_no_grant() {
-    let mut node = Node::new(&base());
-    run_on(&mut node, &[], "+X", Guard::None);
-    let outcome = run(
-        &node.state,
-        "+X;!CLEAR QL(X);ALTER QL(X) TRIGGER",
-        Guard::Whole,
-    );
-    assert!(outcome.withheld.is_empty());
-    let (script, queue) = (
-        commands("+OWN;CLEAR QL(OWN);START CHANNEL(A)"),
-        "OWN".parse().unwrap(),
-    );
-    for is_stopped in [false, true] {
-        assert_eq!(
-            resumes_access(node.state.queue_manager(), &script, &queue, false, |_| {
-                is_stopped
-            }),
-            is_stopped
-        );
-    }
-}
-
-#[test]
-fn a_new_channel_counts_as_resuming_access_only_on_request() {
-    let (script, queue) = (
-        commands("+OWN;CLEAR QL(OWN);DEFINE CHANNEL(B) CHLTYPE(SVRCONN)"),
-        "OWN".parse().unwrap(),
-    );
-    for counts in [false, true] {
-        assert_eq!(
-            resumes_access(base().queue_manager(), &script, &queue, counts, |_| false),
-            counts
-        );
     }
 }

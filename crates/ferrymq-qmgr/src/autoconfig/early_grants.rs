@@ -69,12 +69,12 @@ impl EarlyGrants {
             let is_spared = |it| !is_replicated && spared.contains(&it);
             let was_stopped =
                 |it: &ChannelName| stopped.as_ref().is_none_or(|all| all.contains(it));
-            let find = |queues, location, counts_new_callers| {
+            let find = |queues, location, has_messages| {
                 let mut grants = early_grants(&objects, &written, queues, location, is_spared);
                 // A replica serves meanwhile, so a grant takes effect at once unless the scripts suspend access.
                 grants.retain(|it, _| {
                     !is_replicated
-                        || resumes_access(&objects, &written, it, counts_new_callers, was_stopped)
+                        || resumes_access(&objects, &written, it, has_messages, was_stopped)
                 });
                 grants
             };
@@ -102,7 +102,7 @@ impl EarlyGrants {
         for (queue, it) in here {
             if is_replicated {
                 return Err(format!(
-                    "a failure or failover could leave messages on {queue} while {}. Give that access only after the queue is emptied, or run these commands with `ferrymq mqsc`",
+                    "a failure or failover could leave messages on {queue} while {}. Give that access only after the queue is emptied, or take these commands out of the scripts",
                     it.access
                 ));
             }

@@ -142,7 +142,7 @@ impl Moves {
                 && !later.iter().any(|it| drains(it) || fills(it)))
     }
 
-    fn remembered(&self) -> BTreeSet<QueueName> {
+    pub(super) fn remembered(&self) -> BTreeSet<QueueName> {
         let names = self
             .unfinished
             .iter()

@@ -89,6 +89,8 @@ struct Progress {
     is_otherwise_safe: bool,
     /// The channels that the scripts have stopped.
     stopped: BTreeSet<String>,
+    /// Those that were stopped before. After a failover, this node cannot tell.
+    stopped_before: BTreeSet<String>,
     /// The queue manager has never served, so it has no earlier definitions to keep if the scripts are cancelled.
     is_new: bool,
 }
@@ -179,6 +181,12 @@ impl<'a> Runner<'a> {
         let is_resumed = progress.digest == digest;
         if !is_resumed {
             progress.rewind(digest);
+            let local = server.queue_managers().local(name);
+            progress.stopped_before = local
+                .iter()
+                .flat_map(|it| it.channels.stopped())
+                .map(|it| it.to_string())
+                .collect();
         }
         let unfinished = Unfinished::load(host, scripts, name)?;
         if !unfinished.exists() {
@@ -355,8 +363,18 @@ impl<'a> Runner<'a> {
             .take_while(|(_, (_, it))| !matches!(parse(it), Ok(Statement::MoveQueue { .. })));
         (0..)
             .zip(rest)
-            .filter(|(_, (position, _))| self.skip(*position, guard) == Some(Skip::Failure))
-            .map(|(offset, (_, (written, _)))| (offset, written.clone()))
+            .filter_map(|(offset, (position, (written, _)))| {
+                let text = match self.skip(position, guard)? {
+                    Skip::Failure => written.clone(),
+                    Skip::Precaution => {
+                        // Unless a MOVE has brought its messages, they are protected as after a DELETE without PURGE.
+                        let moved = self.progress.moves.remembered();
+                        let queue = queue_to_empty(written).filter(|it| !moved.contains(it))?;
+                        format!("DELETE QLOCAL('{queue}')")
+                    }
+                };
+                Some((offset, text))
+            })
             .collect()
     }
 
@@ -398,7 +416,9 @@ impl<'a> Runner<'a> {
                 moves_messages = !is_drained(local.as_ref(), &source).await;
             }
             if let Ok(Statement::StopChannel { name, .. }) = parse(first)
-                && !local.is_some_and(|it| it.channels.is_stopped(&name))
+                && !local.map_or(self.progress.stopped_before.contains(name.as_str()), |it| {
+                    it.channels.is_stopped(&name)
+                })
             {
                 self.progress.stopped.insert(name.to_string());
             }

@@ -77,7 +77,7 @@ pub(crate) struct History {
     /// The channels that earlier stages have stopped.
     #[prost(string, repeated, tag = "3")]
     pub(crate) stopped: Vec<String>,
-    /// The original text of the stage's skipped moves and purges, by position.
+    /// The commands that count as failed in place of the stage's skipped moves and purges, by position.
     #[prost(btree_map = "uint32, string", tag = "4")]
     pub(crate) skipped: BTreeMap<u32, String>,
 }

@@ -406,6 +406,10 @@ async fn regression_a_script_completes_what_it_has_begun_although_a_restriction_
     let rig = Rig::start().await;
     let subscribe = "DEFINE SUB(S) TOPICSTR('s') DEST(PRIVATE)";
     assert_eq!(run(&rig, &[subscribe]).await, [0; 0]);
+    assert_eq!(
+        run(&rig, &["DEFINE QLOCAL(FULL) MAXDEPTH(0)"]).await,
+        [0; 0]
+    );
     assert_eq!(fill(&rig, 0, "PRIVATE").await, 0);
     let before = exported(&rig);
     let script = |deletion, alias, grant| {
@@ -413,7 +417,7 @@ async fn regression_a_script_completes_what_it_has_begun_although_a_restriction_
             "STOP CHANNEL(BOB)",
             "DELETE SUB(S)",
             "ALTER QLOCAL(Q) GET(DISABLED)",
-            "MOVE QLOCAL(PRIVATE) TOQLOCAL(NONE)",
+            "MOVE QLOCAL(PRIVATE) TOQLOCAL(FULL)",
             deletion,
             alias,
             subscribe,
@@ -439,7 +443,7 @@ async fn regression_a_script_completes_what_it_has_begun_although_a_restriction_
     // This alias was to reach the same messages, so the grant applies.
     let renamed = script(
         "DELETE QLOCAL(PRIVATE)",
-        "DEFINE QALIAS(PRIVATE) TARGET(NONE)",
+        "DEFINE QALIAS(PRIVATE) TARGET(FULL)",
         6,
     );
     assert_eq!(run(&rig, &renamed).await, [3, 4, 5]);
@@ -469,10 +473,14 @@ async fn regression_a_grant_for_an_alias_waits_until_the_queue_of_that_name_is_d
 #[tokio::test]
 async fn regression_a_single_copy_does_not_serve_a_queue_with_the_grant_of_its_alias() {
     let rig = Rig::start().await;
+    assert_eq!(
+        run(&rig, &["DEFINE QLOCAL(FULL) MAXDEPTH(0)"]).await,
+        [0; 0]
+    );
     assert_eq!(fill(&rig, 0, "PRIVATE").await, 0);
     let script = [
         GRANTS[1],
-        "MOVE QLOCAL(PRIVATE) TOQLOCAL(NONE)",
+        "MOVE QLOCAL(PRIVATE) TOQLOCAL(FULL)",
         "DELETE QLOCAL(PRIVATE)",
         "DEFINE QALIAS(PRIVATE) TARGET(Q)",
     ];

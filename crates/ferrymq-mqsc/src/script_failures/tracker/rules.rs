@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ferrymq_objects::{DefinitionKey, QueueManager};
+use ferrymq_objects::{DefinitionKey, ObjectClass, QueueManager};
 use ferrymq_types::{ChannelName, QueueName};
 
 use super::{Intent, Leftover};
@@ -40,7 +40,7 @@ impl Leftover {
     }
 
     /// No command has tried to take these messages from their readers.
-    pub(super) fn readers_stay(&self) -> bool {
+    fn readers_stay(&self) -> bool {
         self.intent == Intent::Keep || !self.is_here
     }
 
@@ -100,9 +100,12 @@ impl Leftover {
             if let Some(effect) = self.new_access(access, position, states, queue) {
                 return Some(format!("after this one {effect}"));
             }
-            let mut found = self.resumed_by_attribute(before, states, key, queue);
+            let mut found =
+                self.resumed_by_definition([before, previous, state], key, queue, repeats);
             found.resumes |= self.has_early_grant && access.widens_access(states, queue);
-            found.admits |= self.may_have_early_grant && access.has_new_caller(position, states);
+            found.admits |= self.may_have_early_grant
+                && access.has_new_caller(position, states)
+                && repeats.may_have_refused_callers(self.preceding, key, [before, previous]);
             found
         };
         self.effect_of(&resumption, access, [before, state], queue)
@@ -120,7 +123,7 @@ impl Leftover {
         Resumption {
             resumes: serves
                 || access.has_new_partner([before, state], channel, queue, self.targets()),
-            admits: serves && repeats.was_stopped(channel),
+            admits: serves && repeats.stopped().contains(channel),
             sender: self
                 .senders
                 .get(channel)
@@ -128,20 +131,31 @@ impl Leftover {
         }
     }
 
-    fn resumed_by_attribute(
+    fn resumed_by_definition(
         &self,
-        before: &QueueManager,
-        states: [&QueueManager; 2],
+        [before, previous, state]: [&QueueManager; 3],
         key: &DefinitionKey,
         queue: &QueueName,
+        repeats: &Repeats<'_>,
     ) -> Resumption<'_> {
-        let lifted = lifted_inhibitions(states, key, queue);
+        // An object that is deleted and defined again loses its inhibitions, and a channel is no longer stopped.
+        let last = inhibitions(previous, key, queue).map_or(before, |_| previous);
+        let restarted = repeats.stopped().iter().find(|it| {
+            *key == DefinitionKey::object(ObjectClass::Channel, it.as_str())
+                && state.channels.contains_key(*it)
+                && !previous.channels.contains_key(*it)
+        });
+        let lifted = lifted_inhibitions([last, state], key, queue);
         let first = inhibitions(before, key, queue).unwrap_or_default();
         let lifts = |keywords: &[&str]| first.intersection(&lifted).any(|it| keywords.contains(it));
         Resumption {
             resumes: !lifted.is_empty(),
-            admits: lifts(&["GET", "MAXINST", "MAXINSTC"]),
-            sender: self.senders.first().filter(|_| lifts(&["GET", "TRIGGER"])),
+            admits: lifts(&["GET", "MAXINST", "MAXINSTC"])
+                || restarted.is_some_and(|it| serves_applications(state, it)),
+            sender: self
+                .senders
+                .iter()
+                .find(|it| lifts(&["GET", "TRIGGER"]) || restarted == Some(it)),
         }
     }
 
