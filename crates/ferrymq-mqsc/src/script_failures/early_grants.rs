@@ -150,7 +150,9 @@ pub fn resumes_access(
         let states = [previous.queue_manager(), state.queue_manager()];
         has_tried
             && ((admits_more_callers(states)
-                && (has_messages || admits_more_callers([states[0], before])))
+                && (has_messages
+                    || stopped.iter().any(|it| serves_applications(before, it))
+                    || admits_more_callers([states[0], before])))
                 || key.is_some_and(|it| !lifted_inhibitions(states, &it, queue).is_empty()))
     })
 }

@@ -8,7 +8,7 @@ use ferrymq_objects::{
 };
 use ferrymq_types::{ChannelName, Glob, QueueName};
 
-use crate::admission::{Admission, CHANNEL_IDENTITY, CHANNEL_LIMITS};
+use crate::admission::{Admission, CHANNEL_IDENTITY, CHANNEL_LIMITS, serves_applications};
 use crate::interim_access::{
     admits_more_callers, failure_traffic, follows_dead_letter_rules, reads,
 };
@@ -59,11 +59,16 @@ impl<'a> Repeats<'a> {
         key: &DefinitionKey,
         [before, previous]: [&QueueManager; 2],
     ) -> bool {
-        let may_suspend = |(it, changed): &(Statement, Option<DefinitionKey>)| {
-            matches!(it, Statement::StopChannel { name, .. } if self.stopped.contains(name))
-                || (changed.as_ref() == Some(key) && !admits_more_callers([previous, before]))
-        };
-        !self.is_startup || self.commands.iter().take(count).any(may_suspend)
+        let commands = || self.commands.iter().take(count);
+        let was_stopped = commands().any(|(it, _)| {
+            matches!(it, Statement::StopChannel { name, .. } if self.stopped.contains(name) && serves_applications(before, name))
+        });
+        // If this run has locked anybody out, the suspension is its own.
+        !self.is_startup
+            || was_stopped
+            || (commands()
+                .any(|(it, changed)| may_lock_out(it, before, changed.as_ref() == Some(key)))
+                && !admits_more_callers([previous, before]))
     }
 
     pub(super) const fn count(&self) -> usize {
@@ -154,6 +159,30 @@ pub fn sets_partner(statement: &Statement) -> bool {
         && [&["CONNAME", "XMITQ"], CHANNEL_IDENTITY, CHANNEL_LIMITS]
             .iter()
             .any(|it| sets_any(statement, it))
+}
+
+/// Whether a command may keep applications from connecting. Most scripts set lasting limits, so a limit counts only if it `is_changed_later`.
+fn may_lock_out(statement: &Statement, before: &QueueManager, is_changed_later: bool) -> bool {
+    if let Statement::Delete { kind, name, .. } = statement {
+        kind.class() == ObjectClass::Channel
+            && ChannelName::new(name).is_ok_and(|it| serves_applications(before, &it))
+    } else if let Statement::ChangeAuthorities {
+        change: AuthorityChange::Set { remove, .. },
+        ..
+    } = statement
+    {
+        is_changed_later && !remove.is_empty()
+    } else if let Statement::Define { attributes, .. } | Statement::Alter { attributes, .. } =
+        statement
+    {
+        is_changed_later
+            && CHANNEL_IDENTITY
+                .iter()
+                .chain(CHANNEL_LIMITS)
+                .any(|it| attributes.get(it).is_some())
+    } else {
+        is_changed_later
+    }
 }
 
 /// Whether a command can add a reader to the queue that has these `names`, or moves messages to it.

@@ -412,12 +412,17 @@ fn regression_a_second_run_does_not_recreate_a_stopped_sender_or_an_inhibited_al
 
 #[test]
 fn regression_a_repeated_grant_does_not_make_a_startup_script_strand_messages() {
+    let mut before = base();
+    interim_access::run(&mut before, "DEFINE CHANNEL(STOPPED) CHLTYPE(RCVR)");
     for script in [
         "@;STOP CHANNEL(OUT);DELETE QL(X);START CHANNEL(OUT)",
         "STOP CHANNEL(OUT);@;DELETE QL(X);START CHANNEL(OUT)",
         "@;DELETE QL(X);START CHANNEL(OUT)",
         "+OWN;DELETE CHANNEL(A);DELETE QL(OWN);DEFINE CHANNEL(A) CHLTYPE(SVRCONN) MCAUSER('bob')",
         "+OWN;STOP CHANNEL(A);DELETE QL(OWN);DEFINE CHANNEL(B) CHLTYPE(SVRCONN)",
+        "SET AUTHREC OBJTYPE(QMGR) GROUP('a') AUTHADD(CONNECT);+OWN;DELETE QL(OWN);SET AUTHREC OBJTYPE(QMGR) GROUP('b') AUTHADD(CONNECT)",
+        "DEFINE CHANNEL(A) CHLTYPE(SVRCONN) REPLACE;+OWN;DELETE QL(OWN);ALTER CHANNEL(A) CHLTYPE(SVRCONN) MCAUSER('bob')",
+        "STOP CHANNEL(STOPPED);+OWN;DELETE QL(OWN);DEFINE CHANNEL(B) CHLTYPE(SVRCONN)",
         "+OWN;^CLEAR QL(OWN);DELETE CHANNEL(B);DEFINE CHANNEL(B) CHLTYPE(SVRCONN)",
     ] {
         let script = script.replace(
@@ -425,7 +430,7 @@ fn regression_a_repeated_grant_does_not_make_a_startup_script_strand_messages() 
             "DEFINE CHANNEL(OUT) CHLTYPE(SDR) CONNAME('a') XMITQ(X) REPLACE",
         );
         assert!(
-            run(&base(), &script, Guard::Startup).withheld.is_empty(),
+            run(&before, &script, Guard::Startup).withheld.is_empty(),
             "{script}"
         );
     }
@@ -446,4 +451,41 @@ fn regression_an_early_grant_does_not_let_a_predecessor_be_purged() {
     failures.note(before.queue_manager(), 3, ReasonCode::Q_NOT_EMPTY);
     failures.update(0);
     assert_eq!(Vec::from_iter(failures.withheld().keys().copied()), [0, 4]);
+}
+
+#[test]
+fn regression_no_later_run_replaces_a_suspended_channel_under_another_name() {
+    for suspend in ["DELETE CHANNEL(A)", "STOP CHANNEL(A)"] {
+        let suspension = (suspend, "DEFINE CHANNEL(B) CHLTYPE(SVRCONN)");
+        assert_eq!(
+            count_lasting_refusals(&base(), "PAY.EU", "+$", suspension),
+            4
+        );
+    }
+}
+
+#[test]
+fn regression_a_mistyped_suspension_is_a_missed_restriction_only_with_an_early_grant() {
+    let before = base();
+    for suspend in [
+        "ALTER QL(PAY.EU) GET(DISABLD)",
+        "ALTER CHANNEL(A) MAXINST(0)",
+        "stop chanel(a)",
+    ] {
+        for (rest, is_missed) in [
+            ("+PAY.EU;CLEAR QL(PAY.EU)", true),
+            ("CLEAR QL(PAY.EU);+PAY.EU", false),
+        ] {
+            let script = Restrictions::new(
+                before.queue_manager(),
+                &commands(&format!("{suspend};{rest}")),
+            );
+            let reason = ferrymq_types::mqrccf::COMMAND_FAILED;
+            assert_eq!(
+                script.is_missed(before.queue_manager(), suspend, reason),
+                is_missed,
+                "{suspend};{rest}"
+            );
+        }
+    }
 }
