@@ -436,16 +436,21 @@ fn is_misspelt(command: &str) -> bool {
 /// Only a command with a syntax error counts, because the others also fail in repeated scripts.
 fn may_suspend_access(command: &str) -> bool {
     let upper = command.to_ascii_uppercase();
-    let mut words = upper
-        .split(|it: char| !it.is_ascii_alphanumeric())
-        .filter(|it| !it.is_empty());
-    let suspends = match words.next() {
-        Some("STOP") => true,
-        Some("ALT" | "ALTER") => {
-            words.any(|it| ["GET", "MAXINST", "MAXINSTC", "NOTRIGGER"].contains(&it))
-        }
-        Some(_) | None => false,
-    };
+    let unquoted = upper.split('\'').step_by(2);
+    let words = Vec::from_iter(
+        unquoted
+            .flat_map(|it| it.split(|it: char| !it.is_ascii_alphanumeric()))
+            .filter(|it| !it.is_empty()),
+    );
+    let is_like = |word: &str, meant| strsim::damerau_levenshtein(word, meant) <= 1;
+    let has = |meant| words.iter().any(|it| is_like(it, meant));
+    let suspends = words.first().is_some_and(|verb| {
+        is_like(verb, "STOP")
+            || ((*verb == "ALT" || is_like(verb, "ALTER"))
+                && ((has("GET") && (has("DISABLED") || !has("ENABLED")))
+                    || has("MAXINST")
+                    || has("NOTRIGGER")))
+    });
     suspends && parse(command).is_err()
 }
 

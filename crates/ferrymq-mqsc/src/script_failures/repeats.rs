@@ -66,9 +66,9 @@ impl<'a> Repeats<'a> {
         // If this run has locked anybody out, the suspension is its own.
         !self.is_startup
             || was_stopped
-            || (commands()
-                .any(|(it, changed)| may_lock_out(it, before, changed.as_ref() == Some(key)))
-                && !admits_more_callers([previous, before]))
+            || (commands().any(|(it, changed)| {
+                may_lock_out(it, [before, previous], changed.as_ref() == Some(key))
+            }) && !admits_more_callers([previous, before]))
     }
 
     pub(super) const fn count(&self) -> usize {
@@ -162,10 +162,17 @@ pub fn sets_partner(statement: &Statement) -> bool {
 }
 
 /// Whether a command may keep applications from connecting. Most scripts set lasting limits, so a limit counts only if it `is_changed_later`.
-fn may_lock_out(statement: &Statement, before: &QueueManager, is_changed_later: bool) -> bool {
+fn may_lock_out(
+    statement: &Statement,
+    [before, previous]: [&QueueManager; 2],
+    is_changed_later: bool,
+) -> bool {
     if let Statement::Delete { kind, name, .. } = statement {
         kind.class() == ObjectClass::Channel
-            && ChannelName::new(name).is_ok_and(|it| serves_applications(before, &it))
+            && ChannelName::new(name).is_ok_and(|it| {
+                serves_applications(before, &it)
+                    && (is_changed_later || !previous.channels.contains_key(&it))
+            })
     } else if let Statement::ChangeAuthorities {
         change: AuthorityChange::Set { remove, .. },
         ..

@@ -423,6 +423,7 @@ fn regression_a_repeated_grant_does_not_make_a_startup_script_strand_messages() 
         "SET AUTHREC OBJTYPE(QMGR) GROUP('a') AUTHADD(CONNECT);+OWN;DELETE QL(OWN);SET AUTHREC OBJTYPE(QMGR) GROUP('b') AUTHADD(CONNECT)",
         "DEFINE CHANNEL(A) CHLTYPE(SVRCONN) REPLACE;+OWN;DELETE QL(OWN);ALTER CHANNEL(A) CHLTYPE(SVRCONN) MCAUSER('bob')",
         "STOP CHANNEL(STOPPED);+OWN;DELETE QL(OWN);DEFINE CHANNEL(B) CHLTYPE(SVRCONN)",
+        "DELETE CHANNEL(A);DEFINE CHANNEL(A) CHLTYPE(SVRCONN);+OWN;DELETE QL(OWN);DEFINE CHANNEL(B) CHLTYPE(SVRCONN)",
         "+OWN;^CLEAR QL(OWN);DELETE CHANNEL(B);DEFINE CHANNEL(B) CHLTYPE(SVRCONN)",
     ] {
         let script = script.replace(
@@ -467,10 +468,26 @@ fn regression_no_later_run_replaces_a_suspended_channel_under_another_name() {
 #[test]
 fn regression_a_mistyped_suspension_is_a_missed_restriction_only_with_an_early_grant() {
     let before = base();
+    let reason = ferrymq_types::mqrccf::COMMAND_FAILED;
+    let script = Restrictions::new(
+        before.queue_manager(),
+        &commands("+PAY.EU;CLEAR QL(PAY.EU)"),
+    );
+    for other in [
+        "ALTER QL(OWN) DESCR('get orders') WRONG",
+        "ALTER QL(OWN) GET(ENABLED) WRONG",
+    ] {
+        assert!(
+            !script.is_missed(before.queue_manager(), other, reason),
+            "{other}"
+        );
+    }
     for suspend in [
         "ALTER QL(PAY.EU) GET(DISABLD)",
         "ALTER CHANNEL(A) MAXINST(0)",
         "stop chanel(a)",
+        "STPO CHANNEL(A)",
+        "ALTER QL(PAY.EU) GETT(DISABLED)",
     ] {
         for (rest, is_missed) in [
             ("+PAY.EU;CLEAR QL(PAY.EU)", true),
@@ -480,7 +497,6 @@ fn regression_a_mistyped_suspension_is_a_missed_restriction_only_with_an_early_g
                 before.queue_manager(),
                 &commands(&format!("{suspend};{rest}")),
             );
-            let reason = ferrymq_types::mqrccf::COMMAND_FAILED;
             assert_eq!(
                 script.is_missed(before.queue_manager(), suspend, reason),
                 is_missed,
