@@ -5,14 +5,16 @@ use std::sync::Arc;
 use ferrymq_objects::{
     Action, Applied, Command, CommandError, Definitions, QueueManager, RuleChange,
 };
-use ferrymq_types::{ChannelName, QueueManagerId, QueueManagerName, QueueName, Timestamp};
+use ferrymq_types::{
+    ChannelName, QueueManagerId, QueueManagerName, QueueName, ReasonCode, Timestamp,
+};
 
 use crate::display::clean;
 use crate::own_address::{connection_name, fill_own_address};
 use crate::script::{Place, ScriptReader};
 use crate::secrets::without_secrets;
 use crate::statement::Statement;
-use crate::{ScriptError, parse};
+use crate::{Answer, ScriptError, parse};
 
 /// The definitions of one queue manager, as far as a script has changed them.
 #[derive(Debug, Clone)]
@@ -191,6 +193,20 @@ impl Rehearsal {
             definitions,
             name,
             commands,
+        }
+    }
+
+    /// Applies a command if it is valid. Returns the reason that a node would give, as far as the definitions decide it.
+    pub fn attempt(&mut self, statement: &Statement) -> ReasonCode {
+        if let Statement::NotSupported { what } = statement {
+            Answer::not_supported(what).reason
+        } else if let Err(answer) = statement.check_against(self.queue_manager()) {
+            answer.reason
+        } else {
+            statement
+                .action()
+                .and_then(|it| self.apply(it).err())
+                .map_or(ReasonCode::NONE, |it| it.reason())
         }
     }
 

@@ -17,9 +17,7 @@ use ferrymq_types::{ChannelName, QueueName, ReasonCode, mqrccf};
 use crate::admission::{CHANNEL_IDENTITY, CHANNEL_LIMITS};
 use crate::lex::{Clause, lex};
 use crate::script_guard::not_run;
-use crate::{
-    Answer, Rehearsal, Remainder, Statement, early_grants, is_local, parse, queue_to_empty,
-};
+use crate::{Answer, Rehearsal, Statement, parse};
 pub(crate) use removals::removes;
 
 /// Besides those of channels. A record that grants can also override a wider one.
@@ -45,7 +43,6 @@ pub struct Restrictions {
     /// The names on the routes of its moves.
     passed: OnceLock<BTreeSet<QueueName>>,
     intended: OnceLock<Box<Rehearsal>>,
-    has_early_grant: OnceLock<bool>,
 }
 
 /// What a script does, by the names of objects. The queue manager has the empty name.
@@ -120,7 +117,6 @@ impl Restrictions {
             summary: OnceLock::new(),
             passed: OnceLock::new(),
             intended: OnceLock::new(),
-            has_early_grant: OnceLock::new(),
         }
     }
 
@@ -156,12 +152,7 @@ impl Restrictions {
     /// For a script that is read while it runs.
     pub(crate) fn push(&mut self, command: &str) {
         self.commands.push(command.to_owned());
-        (
-            self.summary,
-            self.passed,
-            self.intended,
-            self.has_early_grant,
-        ) = Default::default();
+        (self.summary, self.passed, self.intended) = Default::default();
     }
 
     /// Whether a restriction is missing if `command` fails on `objects` with `reason`. The usual answers to a script that has run before do not count.
@@ -177,9 +168,6 @@ impl Restrictions {
             && !is_joined(command)
         {
             return false;
-        }
-        if may_suspend_access(command) && self.has_early_grant() {
-            return true;
         }
         let clauses = clauses(command);
         let Some((verb, name)) = subject(&clauses).filter(|_| !is_joined(command)) else {
@@ -297,25 +285,6 @@ impl Restrictions {
         positions.into_iter().map(|it| (it, answer())).collect()
     }
 
-    fn has_early_grant(&self) -> bool {
-        *self.has_early_grant.get_or_init(|| {
-            let before = self.before.queue_manager();
-            let queues = self
-                .commands
-                .iter()
-                .filter_map(|it| queue_to_empty(it))
-                .filter(|it| is_local(before, it));
-            !early_grants(
-                before,
-                &self.commands,
-                queues.collect(),
-                Remainder::Here,
-                |_| false,
-            )
-            .is_empty()
-        })
-    }
-
     fn summary(&self) -> &Summary {
         self.summary.get_or_init(|| {
             let mut summary = Summary::default();
@@ -431,27 +400,6 @@ fn is_misspelt(command: &str) -> bool {
                 && error.suggest(keywords()).suggestion.is_some()
         }
     })
-}
-
-/// Only a command with a syntax error counts, because the others also fail in repeated scripts.
-fn may_suspend_access(command: &str) -> bool {
-    let upper = command.to_ascii_uppercase();
-    let unquoted = upper.split('\'').step_by(2);
-    let words = Vec::from_iter(
-        unquoted
-            .flat_map(|it| it.split(|it: char| !it.is_ascii_alphanumeric()))
-            .filter(|it| !it.is_empty()),
-    );
-    let is_like = |word: &str, meant| strsim::damerau_levenshtein(word, meant) <= 1;
-    let has = |meant| words.iter().any(|it| is_like(it, meant));
-    let suspends = words.first().is_some_and(|verb| {
-        is_like(verb, "STOP")
-            || ((*verb == "ALT" || is_like(verb, "ALTER"))
-                && ((has("GET") && (has("DISABLED") || !has("ENABLED")))
-                    || has("MAXINST")
-                    || has("NOTRIGGER")))
-    });
-    suspends && parse(command).is_err()
 }
 
 fn controls_access(command: &str) -> bool {

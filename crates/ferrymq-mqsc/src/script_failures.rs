@@ -7,6 +7,8 @@ mod emptying;
 mod leftovers;
 mod repeats;
 mod running_script;
+mod spelling;
+mod suspensions;
 mod tracker;
 mod trial;
 mod unchecked_script;
@@ -29,7 +31,8 @@ pub use early_grants::{EarlyGrant, early_grants, resumes_access};
 pub use emptying::{may_be_move, queue_to_empty};
 pub use leftovers::Remainder;
 pub use repeats::sets_partner;
-pub use running_script::RunningScript;
+pub use running_script::{RunningScript, channels_to_hold};
+pub use suspensions::{Suspensions, ineffective_suspension, may_suspend_access};
 use trial::Trial;
 pub use unchecked_script::UncheckedScript;
 
@@ -48,6 +51,11 @@ pub struct ScriptFailures {
     /// Those of them that may have been meant to keep applications from reading.
     missed_for_readers: BTreeSet<usize>,
     withheld: BTreeMap<usize, Answer>,
+    /// The senders to stop in place of a withheld `START`.
+    stops: BTreeMap<usize, ChannelName>,
+    attempts: suspensions::Attempts,
+    /// As [`Suspensions::unprotected`].
+    unprotected: BTreeMap<QueueName, Remainder>,
     remainders: leftovers::Remainders,
     /// The first command that was withheld because of a remainder, and the cause.
     first_for_leftovers: Option<(usize, String)>,
@@ -71,6 +79,9 @@ impl ScriptFailures {
             missed: BTreeSet::new(),
             missed_for_readers: BTreeSet::new(),
             withheld: BTreeMap::new(),
+            stops: BTreeMap::new(),
+            attempts: suspensions::Attempts::default(),
+            unprotected: BTreeMap::new(),
             remainders: BTreeMap::new(),
             first_for_leftovers: None,
             suspensions_end: 0,
@@ -152,10 +163,27 @@ impl ScriptFailures {
         }
     }
 
+    /// Call this before each command, so that early grants are withheld while their suspension is ineffective.
+    pub fn note_suspensions(&mut self, suspensions: &Suspensions) {
+        let earlier = std::mem::replace(&mut self.unprotected, suspensions.unprotected());
+        if !self.unprotected.is_empty() {
+            let attempts = suspensions.attempts();
+            // An earlier update has foreseen the commands that succeed.
+            self.needs_update |= attempts.has_failure_since(&self.attempts)
+                || self
+                    .unprotected
+                    .iter()
+                    .any(|(queue, it)| earlier.get(queue) != Some(it));
+            self.attempts = attempts;
+        }
+    }
+
     fn has_leftovers(&self) -> bool {
-        self.remainders
-            .values()
-            .any(|(_, it)| *it != Remainder::Nothing)
+        !self.unprotected.is_empty()
+            || self
+                .remainders
+                .values()
+                .any(|(_, it)| *it != Remainder::Nothing)
     }
 
     /// The first command that was withheld because messages have remained on a queue, and the cause.
@@ -192,6 +220,14 @@ impl ScriptFailures {
         &self.withheld
     }
 
+    /// The command to run in place of a withheld `START`. Otherwise a trigger, a restart or the next run of the script would start that sender.
+    #[must_use]
+    pub fn stop_instead(&self, position: usize) -> Option<String> {
+        self.stops
+            .get(&position)
+            .map(|it| format!("STOP CHANNEL('{it}')"))
+    }
+
     /// The position from which `remaining` commands are left.
     #[must_use]
     pub fn position_of_rest(&self, remaining: usize) -> usize {
@@ -211,17 +247,15 @@ impl ScriptFailures {
             commands.filter_map(|(position, it)| Some((position, parse(it).ok()?))),
         );
         script.retain(|it, _| self.missed.contains(it) || !self.failed.contains(it));
-        let (before, mut last) = (
-            self.restrictions.before(),
-            self.restrictions.before().clone(),
-        );
+        let (before, missed) = (self.restrictions.before().clone(), self.missed.clone());
+        let mut last = before.clone();
         for (position, statement) in &script {
             trial::apply(&mut last, statement, self.missed.contains(position));
         }
         let whole = script.clone();
         let intended = LazyCell::new(|| {
             let access = InterimAccess::after_failure(before.queue_manager(), last.queue_manager());
-            Trial::run(before, access, &whole, &self.missed)
+            Trial::run(&before, access, &whole, &missed)
         });
         // A withheld command may also have been a restriction.
         loop {
@@ -248,15 +282,7 @@ impl ScriptFailures {
             });
             found.values_mut().for_each(|it| *it = refusal(it));
             if found.is_empty() {
-                (found, self.suspensions_end) = leftovers::unsafe_commands(self, &script);
-                if self.first_for_leftovers.is_none() {
-                    self.first_for_leftovers = found.clone().pop_first();
-                }
-                for cause in found.values_mut() {
-                    *cause = format!(
-                        "Not run, because {cause}. Check those messages, take them off the queue unless that access is safe, and then run the refused commands in order."
-                    );
-                }
+                found = self.refusals_for_leftovers(&script);
             }
             if found.is_empty() {
                 return;
@@ -275,6 +301,28 @@ impl ScriptFailures {
                     .insert(position, not_run(text, mqrccf::COMMAND_FAILED));
             }
         }
+    }
+
+    fn refusals_for_leftovers(
+        &mut self,
+        script: &BTreeMap<usize, Statement>,
+    ) -> BTreeMap<usize, String> {
+        let mut found = leftovers::unsafe_commands(self, script);
+        if self.first_for_leftovers.is_none() {
+            self.first_for_leftovers = found.causes.clone().pop_first();
+        }
+        for (position, cause) in &mut found.causes {
+            let stop = found
+                .stops
+                .get(position)
+                .map_or("", |_| " STOP CHANNEL runs instead.");
+            *cause = format!(
+                "Not run, because {cause}.{stop} Check those messages, take them off the queue unless that access is safe, and then run the refused commands in order."
+            );
+        }
+        self.suspensions_end = found.last_failure;
+        self.stops.extend(found.stops);
+        found.causes
     }
 
     /// Rehearses `script`, and returns the commands that make it less safe than the `intended` run, with the causes.

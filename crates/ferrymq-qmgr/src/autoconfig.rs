@@ -18,8 +18,8 @@ use std::time::Duration;
 
 use ferrymq_conversion::text_file::{self, Syntax};
 use ferrymq_mqsc::{
-    Restrictions, ScriptCommand, Statement, fill_inserts, may_be_move, parse, queue_to_empty,
-    read_script_with,
+    Restrictions, ScriptCommand, Statement, fill_inserts, may_be_move, may_suspend_access, parse,
+    queue_to_empty, read_script_with,
 };
 use ferrymq_objects::{Command, KeptKind, ObjectKind};
 use ferrymq_types::{QueueManagerName, mqrccf};
@@ -325,10 +325,11 @@ fn unread_restriction(
     })
 }
 
-/// Whether the runner gets a command. It needs an invalid one only if that leaves messages on a queue.
+/// Whether the runner gets a command. It needs an invalid one only if that was to empty a queue or suspend access.
 fn is_for_runner(command: &ScriptCommand) -> bool {
     command.statement.is_ok()
         || may_be_move(&command.text)
+        || may_suspend_access(&command.text)
         || queue_to_empty(&command.text).is_some()
 }
 

@@ -51,6 +51,7 @@ use crate::replication::placement;
 use crate::security::{MONITOR_USER, is_display};
 use crate::text::shorten;
 use attempts::Attempt;
+pub(crate) use reach::has_other_members;
 pub(crate) use server::{CommandServer, FailedCommand, ScriptReport};
 
 pub(crate) use channel_status::channel_state;

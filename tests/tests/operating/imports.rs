@@ -436,3 +436,84 @@ fn regression_neither_a_second_run_nor_a_concurrent_change_hides_an_early_grant(
         "kept",
     );
 }
+
+#[test]
+fn regression_a_script_leaves_its_sender_stopped_only_for_a_new_partner() {
+    let script = r#"
+        sender() { echo "DEFINE CHANNEL(OUT) CHLTYPE(SDR) CONNAME('$1($port)') XMITQ(X) REPLACE"; }
+        echo "DEFINE QLOCAL(X) USAGE(XMITQ); $(sender 127.0.0.1)" >start.mqsc; serve
+        sed -i 's/, strict = true//' node.toml
+        ferrymq put PAY@X kept --persistent
+        is_stopped() { ferrymq mqsc -e 'DISPLAY CHSTATUS(OUT)' | grep 'STATUS(STOPPED)'; }
+        for command in 'mqsc -f' 'config import --from ibm'; do
+            printf '%s\n' 'DELETE CHANNEL(OUT)' "$(sender localhost)" 'DELETE QLOCAL(X)' 'START CHANNEL(OUT)' >start.mqsc
+            for run in 1 2; do
+                ferrymq $command start.mqsc | grep 'STOP CHANNEL runs instead'; is_stopped
+                stop; serve; is_stopped
+            done
+            ferrymq mqsc -e "DELETE CHANNEL(OUT); $(sender 127.0.0.1)"
+            printf '%s\n' 'STOP CHANNEL(OUT)' "$(sender 127.0.0.1)" 'DELETE QLOCAL(X)' 'START CHANNEL(OUT)' >same
+            ferrymq $command same | grep FMQ8317E && exit 1
+            is_stopped && exit 1
+            ferrymq mqsc -e 'STOP CHANNEL(OUT) MODE(FORCE)'; eventually is_stopped
+            ferrymq mqsc -e "DELETE CHANNEL(OUT); $(sender 127.0.0.1)"
+        done
+        ferrymq mqsc -e 'DISPLAY QLOCAL(X) CURDEPTH'
+    "#;
+    assert_has(
+        &shell::run(&Home::new(), &format!("{NODE}{script}")),
+        "CURDEPTH(1)",
+    );
+}
+
+#[test]
+fn regression_no_script_runs_an_early_grant_after_a_failed_suspension() {
+    let script = r#"
+        echo "ALTER QMGR AUTHREC(ENABLED); DEFINE QLOCAL(PAY); DEFINE QLOCAL(OLD)" >start.mqsc; serve
+        sed -i 's/, strict = true//' node.toml
+        for suspension in 'STOP CHANNEL(TYPO)' 'ALTER QLOCAL(TYPO) GET(DISABLED)' 'ALTER QLOCAL(PAY) GET(DISABLD)'; do
+            printf '%s\n' 'ALTER QLOCAL(OLD) MAXDEPTH(9)' "$suspension" "SET AUTHREC PROFILE(PAY) OBJTYPE(QUEUE) GROUP('newcomers') AUTHADD(GET)" \
+                'MOVE QLOCAL(PAY) TOQLOCAL(OLD) TYPE(ADD)' >start.mqsc
+            for command in 'mqsc -f' 'config import --from ibm'; do
+                ferrymq put PAY kept --persistent
+                ferrymq $command start.mqsc | grep 'does not suspend access'
+            done
+            ferrymq config export | grep newcomers && exit 1
+        done
+        # While a single copy starts, only its senders can read.
+        ferrymq put PAY kept --persistent
+        stop; serve; ferrymq config export | grep newcomers
+        ferrymq mqsc -e "DEFINE QLOCAL(X) USAGE(XMITQ); DEFINE CHANNEL(OUT) CHLTYPE(SDR) CONNAME('127.0.0.1($port)') XMITQ(X)"
+        ferrymq put PAY@X kept --persistent
+        echo "STOP CHANEL(OUT); ALTER CHANNEL(OUT) CHLTYPE(SDR) CONNAME('localhost($port)'); CLEAR QLOCAL(X)" >start.mqsc
+        stop; serve; grep FMQ9111E log | grep 'does not suspend access'
+        ferrymq mqsc -e 'DISPLAY QLOCAL(OLD) CURDEPTH'
+    "#;
+    assert_has(
+        &shell::run(&Home::new(), &format!("{NODE}{script}")),
+        "CURDEPTH(7)",
+    );
+}
+
+#[test]
+fn regression_stopping_a_channel_on_one_uniform_member_allows_no_early_grant() {
+    let script = r#"
+        ferrymq init c --nodes 2 --uniform --port $port; . c/admin.env
+        elect_after 2s c
+        for n in 1 2; do ferrymq serve --config c/node$n/ferrymq.toml >$n.log 2>&1 & done
+        eventually 'grep FMQ9043I 1.log && grep FMQ9043I 2.log'
+        record="SET AUTHREC PROFILE(PAY) OBJTYPE(QUEUE) GROUP('newcomers')"
+        ferrymq mqsc -e 'DEFINE QLOCAL(PAY)'
+        printf '%s\n' 'STOP CHANNEL(APP.SVRCONN)' "$record AUTHADD(GET)" 'CLEAR QLOCAL(PAY)' 'START CHANNEL(APP.SVRCONN)' >script
+        for command in 'mqsc -f' 'config import --from ibm'; do
+            ferrymq put PAY old
+            ferrymq $command script | grep 'covers only one member'
+        done
+        ferrymq config export | grep newcomers && exit 1
+        ferrymq put PAY old
+        { echo 'ALTER QLOCAL(PAY) GET(DISABLED)'; cat script; echo 'ALTER QLOCAL(PAY) GET(ENABLED)'; } >safe
+        ferrymq mqsc -f safe
+        ferrymq config export | grep -c newcomers
+    "#;
+    assert!(shell::run(&Home::new(), script).ends_with("\n1\n"));
+}

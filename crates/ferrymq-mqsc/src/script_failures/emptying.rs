@@ -2,8 +2,8 @@
 
 use ferrymq_objects::{DeleteKind, ObjectKind};
 use ferrymq_types::QueueName;
-use strsim::damerau_levenshtein;
 
+use super::spelling::{is_like, words};
 use crate::words::verb;
 use crate::{Statement, parse, purged_queue};
 
@@ -46,31 +46,7 @@ pub(super) fn emptying(command: &str) -> Option<(QueueName, Method)> {
 
 /// Ignores brackets, and allows a typing error in each word but the name.
 fn guess(command: &str) -> Option<(QueueName, Method)> {
-    // The comments of other languages.
-    if command.trim_start().starts_with(['#', '-', '/']) {
-        return None;
-    }
-    let mut words = Vec::new();
-    for (part, is_quoted) in command
-        .split(['\'', '"'])
-        .zip([false, true].into_iter().cycle())
-    {
-        let mut found = part
-            .split(|it: char| it.is_whitespace() || "(),".contains(it))
-            .filter(|it| !it.is_empty());
-        if is_quoted {
-            words.extend(found.next().map(str::to_owned));
-        }
-        // An open quote takes in the rest of the command.
-        if !is_quoted || command.ends_with(part) {
-            words.extend(found.map(str::to_ascii_uppercase));
-        }
-    }
-    let is_like = |word: &str, meant: &[&str]| {
-        meant
-            .iter()
-            .any(|it| damerau_levenshtein(&word.to_ascii_uppercase(), it) <= 1)
-    };
+    let words = words(command);
     let is_known = verb(words.first()?).is_some();
     // A stray `+` may have joined it to the previous command.
     let starts = if is_known { words.len() } else { 1 };

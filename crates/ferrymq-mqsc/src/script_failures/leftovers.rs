@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use ferrymq_types::QueueName;
+use ferrymq_types::{ChannelName, QueueName};
 
 use super::ScriptFailures;
 use super::emptying::emptying;
 use super::repeats::Repeats;
-use super::tracker::Tracker;
+use super::tracker::{Tracker, Unprotected};
 use crate::routes::is_local;
 use crate::{Statement, parse};
 
@@ -41,14 +41,22 @@ impl Remainder {
 /// The commands that were to empty a queue, as the script has them, and their known results, by position.
 pub(super) type Remainders = BTreeMap<usize, (String, Remainder)>;
 
-/// The remaining commands that would expose or misdirect leftovers, each with the cause.
-/// Also returns the position of the last command that has left messages after an early grant, or 0.
-///
+/// What leftovers mean for the remaining commands, by position.
+#[derive(Default)]
+pub(super) struct Findings {
+    /// The commands that would expose or misdirect them, each with the cause.
+    pub(super) causes: BTreeMap<usize, String>,
+    /// The senders to stop in place of some of those.
+    pub(super) stops: BTreeMap<usize, ChannelName>,
+    /// The last command that has left messages after an early grant, or 0.
+    pub(super) last_failure: usize,
+}
+
 /// `script` has the commands that have run or are going to. Those without a remainder are expected to succeed.
 pub(super) fn unsafe_commands(
     failures: &ScriptFailures,
     script: &BTreeMap<usize, Statement>,
-) -> (BTreeMap<usize, String>, usize) {
+) -> Findings {
     let (restrictions, remainders) = (&failures.restrictions, &failures.remainders);
     let (mut state, intended) = (restrictions.before().clone(), restrictions.intended());
     let before = restrictions.before().queue_manager();
@@ -67,9 +75,9 @@ pub(super) fn unsafe_commands(
     }));
     let (mut tracker, mut found) = (
         Tracker::new(before, intended, commands.iter().copied()),
-        BTreeMap::new(),
+        Findings::default(),
     );
-    let mut last_failure = 0;
+    let mut unprotected = Unprotected::new(failures, &tracker, &commands);
     let mut repeats = Repeats::new(&failures.stopped, failures.is_startup);
     for statement in restrictions.earlier().iter().flat_map(|it| parse(it)) {
         tracker.note_target(before, &statement);
@@ -95,8 +103,18 @@ pub(super) fn unsafe_commands(
                         &repeats,
                     )
                     .or_else(|| tracker.misdirection(states[1], statement, is_moved_later))
+                    .or_else(|| {
+                        unprotected
+                            .as_mut()?
+                            .exposure(&mut tracker, position, states, statement)
+                    })
             {
-                found.insert(position, text);
+                found.causes.insert(position, text);
+                if let Statement::StartChannel { name, .. } = statement
+                    && tracker.may_be_readdressed(states[1], name, &repeats)
+                {
+                    found.stops.insert(position, name.clone());
+                }
                 tracker.note_refused(states[1], statement);
                 state = previous;
                 tracker.follow(position, state.queue_manager(), statement);
@@ -113,7 +131,7 @@ pub(super) fn unsafe_commands(
             continue;
         };
         let objects = state.queue_manager();
-        let is_withheld = !script.contains_key(&position) || found.contains_key(&position);
+        let is_withheld = !script.contains_key(&position) || found.causes.contains_key(&position);
         let remainder = match remainders.get(&position) {
             // The other members of a new cluster may not answer yet.
             Some((_, Remainder::Elsewhere)) if !is_local(before, &queue) => Remainder::Nothing,
@@ -124,8 +142,8 @@ pub(super) fn unsafe_commands(
         tracker.note_remainder(position, objects, (queue.clone(), method), remainder);
         tracker.note_repeats(objects, &queue, &repeats);
         if tracker.has_early_grant(&queue) {
-            last_failure = position;
+            found.last_failure = position;
         }
     }
-    (found, last_failure)
+    found
 }

@@ -13,7 +13,7 @@ use crate::interim_access::{
     admits_more_callers, failure_traffic, follows_dead_letter_rules, reads,
 };
 use crate::routes::{Place, Route, sent_queue};
-use crate::{InterimAccess, Statement, StopStatus};
+use crate::{InterimAccess, Statement};
 
 /// The commands so far. Those that have failed count too, because they may have succeeded in an earlier run.
 pub(super) struct Repeats<'a> {
@@ -39,17 +39,6 @@ impl<'a> Repeats<'a> {
 
     pub(super) const fn stopped(&self) -> &BTreeSet<ChannelName> {
         self.stopped
-    }
-
-    /// Whether an earlier run may have refused to start `channel`. It would have left it stopped, or else inactive.
-    pub(super) fn may_have_refused_start(&self, channel: &ChannelName) -> bool {
-        let ends_stopped = self.commands.iter().rev().find_map(|(it, _)| {
-            let stops = matches!(it, Statement::StopChannel { name, status: StopStatus::Stopped, .. } if name == channel);
-            // A STOP before it may not have found the channel.
-            let defines = matches!(it, Statement::Define { kind, name, .. } if kind.is_channel() && name == channel.as_str());
-            (stops || defines).then_some(stops)
-        });
-        self.stopped.contains(channel) || !(self.is_startup || ends_stopped == Some(true))
     }
 
     /// Whether an earlier run may have refused to admit applications by a change of `key`, after its first `count` commands.

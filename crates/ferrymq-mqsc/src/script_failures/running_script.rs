@@ -1,6 +1,6 @@
 //! Guards a script that runs command by command, and whose end may not be known yet.
 //!
-//! As in `runmqsc`, it continues after any failure, until a `MOVE`, `CLEAR` or `DELETE` leaves messages. From then on, [`ScriptFailures`] applies.
+//! As in `runmqsc`, it continues after any failure, until a `MOVE`, `CLEAR` or `DELETE` leaves messages, or a suspension before one is ineffective. From then on, [`ScriptFailures`] applies.
 
 use std::collections::BTreeSet;
 
@@ -8,10 +8,12 @@ use ferrymq_objects::{Action, QueueManager};
 use ferrymq_types::{ChannelName, ReasonCode};
 
 use super::emptying::{Method, emptying};
-use super::{Remainder, ScriptFailures};
+use super::{Remainder, ScriptFailures, Suspensions};
+use crate::admission::Admission;
+use crate::routes::sent_queue;
 use crate::{Answer, Rehearsal, Restrictions, is_local, parse};
 
-/// Created once a command has left messages.
+/// Created once messages need protection.
 #[derive(Debug)]
 pub struct RunningScript {
     failures: ScriptFailures,
@@ -40,8 +42,13 @@ impl RunningScript {
     }
 
     /// Takes the next command and those that are known to follow it. Returns the answer to give in place of running it.
-    pub fn refusal<'a>(&mut self, rest: impl IntoIterator<Item = &'a String>) -> Option<Answer> {
+    pub fn refusal<'a>(
+        &mut self,
+        rest: impl IntoIterator<Item = &'a String>,
+        suspensions: &Suspensions,
+    ) -> Option<Answer> {
         let script = &mut self.failures;
+        script.note_suspensions(suspensions);
         let known = script
             .restrictions
             .commands()
@@ -75,6 +82,12 @@ impl RunningScript {
         self.failures.withheld.get(&self.next).cloned()
     }
 
+    /// As [`ScriptFailures::stop_instead`], for the command that was just refused.
+    #[must_use]
+    pub fn stop_instead(&self) -> Option<String> {
+        self.failures.stop_instead(self.next)
+    }
+
     /// An update rehearses the whole script. A repeated script with `DELETE`, `DEFINE` and grants would otherwise need one for each queue with messages.
     fn may_refuse_next(&self) -> bool {
         let script = &self.failures.restrictions;
@@ -89,6 +102,7 @@ impl RunningScript {
                 .values()
                 .filter(|(_, it)| *it != Remainder::Nothing);
             return !(is_local(script.intended(), &queue)
+                && self.failures.unprotected.is_empty()
                 && left.all(|(it, _)| matches!(emptying(it), Some((_, Method::Delete)))));
         }
         let Some(action) = parse(command).ok().and_then(|it| it.action()) else {
@@ -102,4 +116,25 @@ impl RunningScript {
             && !(sets_record
                 && state.queue_manager().authorities == self.reached.queue_manager().authorities)
     }
+}
+
+/// The channels to treat as stopped before a script, if it is checked only from the `late` definitions on, which may hide its early grants.
+///
+/// Each of the two states comes with its stopped channels. A sender that has not changed may still restart.
+#[must_use]
+pub fn channels_to_hold(
+    (early, stopped_early): (&QueueManager, &BTreeSet<ChannelName>),
+    (late, stopped_late): (&QueueManager, &BTreeSet<ChannelName>),
+) -> BTreeSet<ChannelName> {
+    let is_held = |name: &&ChannelName| {
+        let [old, new] = [early, late].map(|it| Some(it.channels.get(*name)?.settings()));
+        let has_same_rules = Admission::of(late, name)
+            .zip(Admission::of(early, name))
+            .is_none_or(|(new, old)| new.is_within(&old));
+        stopped_early.contains(*name)
+            || sent_queue(late, name).map_or(stopped_late.contains(*name), |_| {
+                old != new || !has_same_rules
+            })
+    };
+    late.channels.keys().filter(is_held).cloned().collect()
 }

@@ -1,6 +1,7 @@
 //! Follows leftovers through the commands of a script.
 
 mod rules;
+mod unprotected;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,8 +11,9 @@ use ferrymq_types::{ChannelName, QueueName};
 use super::emptying::{Method, queue_to_empty};
 use super::leftovers::Remainder;
 use super::repeats::Repeats;
-use crate::routes::{Place, Route, is_local};
+use crate::routes::{Place, Route, is_local, sent_queue};
 use crate::{InterimAccess, Statement, parse};
+pub(super) use unprotected::Unprotected;
 
 /// What the script meant to do with leftovers.
 #[derive(PartialEq)]
@@ -38,6 +40,21 @@ struct Leftover {
     preceding: usize,
     /// The senders to which an earlier run may have given another partner.
     senders: BTreeSet<ChannelName>,
+}
+
+impl Leftover {
+    const fn new(intent: Intent) -> Self {
+        Self {
+            intent,
+            is_here: true,
+            may_move: true,
+            origins: BTreeSet::new(),
+            has_early_grant: false,
+            may_have_early_grant: false,
+            preceding: 0,
+            senders: BTreeSet::new(),
+        }
+    }
 }
 
 /// The effects of the commands so far on messages.
@@ -201,14 +218,10 @@ impl<'a> Tracker<'a> {
             (earlier, None, Method::Delete) => earlier.unwrap_or(Intent::Keep),
         };
         let mut leftover = Leftover {
-            intent,
             is_here: remainder == Remainder::Here,
             may_move,
             origins: self.origins.get(&queue).cloned().unwrap_or_default(),
-            has_early_grant: false,
-            may_have_early_grant: false,
-            preceding: 0,
-            senders: BTreeSet::new(),
+            ..Leftover::new(intent)
         };
         leftover.has_early_grant = leftover
             .access_since_start(&mut self.access, [self.before, state], &queue)
@@ -237,6 +250,26 @@ impl<'a> Tracker<'a> {
         self.leftovers
             .get(queue)
             .is_some_and(|it| it.has_early_grant)
+    }
+
+    /// Whether `channel` sends leftovers, and this run or an earlier one may have given it another partner.
+    pub(super) fn may_be_readdressed(
+        &self,
+        state: &QueueManager,
+        channel: &ChannelName,
+        repeats: &Repeats<'_>,
+    ) -> bool {
+        sent_queue(state, channel)
+            .and_then(|it| self.leftovers.get_key_value(&it))
+            .is_some_and(|(queue, it)| {
+                repeats.stopped().contains(channel)
+                    || self.access.has_new_partner(
+                        [self.before, state],
+                        channel,
+                        queue,
+                        it.targets(),
+                    )
+            })
     }
 
     /// Describes the access to the leftovers of `queue` that remains of an early grant.

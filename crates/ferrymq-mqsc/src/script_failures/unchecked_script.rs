@@ -1,11 +1,11 @@
 //! Protects leftovers for a caller who may not read the definitions.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_objects::{DeleteKind, ObjectKind};
-use ferrymq_types::{QueueName, mqrccf};
+use ferrymq_objects::{AuthorityChange, DeleteKind, ObjectKind};
+use ferrymq_types::{ChannelName, QueueName, ReasonCode, mqrccf};
 
-use super::{Remainder, queue_to_empty};
+use super::{Remainder, Suspensions, may_suspend_access, queue_to_empty};
 use crate::script_guard::not_run;
 use crate::{Answer, Statement, parse, runs_alone};
 
@@ -13,12 +13,33 @@ use crate::{Answer, Statement, parse, runs_alone};
 #[derive(Debug, Default)]
 pub struct UncheckedScript {
     leftovers: BTreeSet<QueueName>,
+    /// The queues to which the script has given `GET(DISABLED)`.
+    inhibited: BTreeSet<QueueName>,
+    /// The `STOP` of each channel that the script has not started again.
+    stops: BTreeMap<ChannelName, String>,
     refusal: Option<Answer>,
 }
 
 impl UncheckedScript {
     /// Takes the result of each command in turn.
-    pub fn note(&mut self, command: &str, remainder: Remainder) {
+    pub fn note(&mut self, command: &str, reason: ReasonCode, remainder: Remainder) {
+        match parse(command).ok().filter(|_| reason == ReasonCode::NONE) {
+            Some(Statement::StopChannel { name, .. }) => {
+                self.stops.extend([(name, command.to_owned())])
+            }
+            Some(Statement::StartChannel { name, .. }) => drop(self.stops.remove(&name)),
+            Some(Statement::Alter {
+                name, attributes, ..
+            }) => {
+                if let Some((queue, value)) = QueueName::new(&name).ok().zip(attributes.get("GET"))
+                {
+                    self.inhibited.remove(&queue);
+                    self.inhibited
+                        .extend((value.as_str() == Some("DISABLED")).then_some(queue));
+                }
+            }
+            Some(_) | None => {}
+        }
         if let Some(queue) = queue_to_empty(command) {
             self.leftovers.remove(&queue);
             self.leftovers
@@ -27,21 +48,51 @@ impl UncheckedScript {
     }
 
     /// The answer to give in place of running the next command.
-    pub fn refusal(&mut self, command: &str) -> Option<Answer> {
+    pub fn refusal(&mut self, command: &str, suspensions: &Suspensions) -> Option<Answer> {
         let statement = parse(command).ok().filter(|it| {
             it.action().is_some() || runs_alone(it) || matches!(it, Statement::StartChannel { .. })
         })?;
+        let cause = self
+            .leftovers
+            .first()
+            .filter(|_| needs_check(&statement, &self.leftovers))
+            .map(|it| format!("an earlier command may have left messages on {it}"));
+        let cause = cause.or_else(|| {
+            let mut queues = BTreeSet::from_iter(suspensions.unprotected().into_keys());
+            queues.retain(|it| !self.inhibited.contains(it));
+            let may_grant = statement.action().is_some()
+                && needs_check(&statement, &queues)
+                && (adds_authority(&statement) || !may_suspend_access(command));
+            let (cause, queue) = suspensions
+                .attempts()
+                .any_cause()
+                .zip(queues.first())
+                .filter(|_| may_grant)?;
+            Some(format!("{cause}, {queue} still has messages"))
+        });
         if self.refusal.is_none()
-            && let Some(queue) = self.leftovers.first()
-            && needs_check(&statement, &self.leftovers)
+            && let Some(cause) = cause
         {
             let text = format!(
-                "Not run, because an earlier command may have left messages on {queue}, and only an administrator's script can be checked for exposing them. Check those messages, and then run the refused commands in order."
+                "Not run, because {cause}, and only an administrator's script can be checked for exposing them. Check those messages, and then run the refused commands in order."
             );
             self.refusal = Some(not_run(text, mqrccf::COMMAND_FAILED));
         }
         self.refusal.clone()
     }
+
+    /// The command to run in place of a refused `START`. A channel that was deleted and defined again has lost its `STOP`.
+    #[must_use]
+    pub fn stop_instead(&self, command: &str) -> Option<String> {
+        let Ok(Statement::StartChannel { name, .. }) = parse(command) else {
+            return None;
+        };
+        self.stops.get(&name).cloned()
+    }
+}
+
+fn adds_authority(statement: &Statement) -> bool {
+    matches!(statement, Statement::ChangeAuthorities { change: AuthorityChange::Set { add, .. }, .. } if !add.is_empty())
 }
 
 /// Whether a command can give the messages on the `leftovers` queues a reader or a route, under some definitions.

@@ -1,6 +1,7 @@
 //! Scripts that fail to empty a queue.
 
 mod early_grants;
+mod suspensions;
 
 use std::collections::BTreeSet;
 
@@ -11,8 +12,8 @@ use proptest::test_runner::{RngAlgorithm, TestRng};
 use super::interim_access::reachable;
 use super::unpurged::{base, filled};
 use crate::{
-    Rehearsal, Remainder, Restrictions, RunningScript, ScriptFailures, Statement, early_grants,
-    parse, purged_queue, queue_to_empty,
+    Rehearsal, Remainder, Restrictions, RunningScript, ScriptFailures, Statement, Suspensions,
+    early_grants, parse, purged_queue, queue_to_empty,
 };
 
 /// `!` fails, `~` moves only some messages, `^` leaves those on other members, and `-` is withheld. `+Q` lets Eve get from `Q`.
@@ -118,6 +119,9 @@ fn perform(
         messages.extend(moved.into_iter().filter(|_| marked.starts_with('~')));
     } else if matches!(&statement, Statement::Delete { name, .. } if has_messages(messages, name)) {
         return Err(ReasonCode::Q_NOT_EMPTY);
+    } else if matches!(&statement, Statement::StopChannel { name, .. } if !state.queue_manager().has_channel(name))
+    {
+        return Err(ferrymq_types::mqrccf::CHANNEL_NOT_FOUND);
     } else if let Some(action) = statement.action() {
         state.apply(action).map_err(|it| it.reason())?;
     }
@@ -142,6 +146,7 @@ struct Node {
     state: Rehearsal,
     messages: Messages,
     stopped: BTreeSet<ChannelName>,
+    is_uniform: bool,
 }
 
 impl Node {
@@ -150,6 +155,7 @@ impl Node {
             state: before.clone(),
             messages: filled().into_iter().map(|it| (it.clone(), it)).collect(),
             stopped: ["STOPPED".parse().unwrap()].into(),
+            is_uniform: false,
         }
     }
 }
@@ -163,6 +169,7 @@ fn run_on(node: &mut Node, earlier: &[String], script: &str, guard: Guard) -> Ou
         state,
         messages,
         stopped,
+        is_uniform,
     } = node;
     let (before, commands) = (state.clone(), commands(script));
     let create = if matches!(guard, Guard::Startup) {
@@ -179,7 +186,21 @@ fn run_on(node: &mut Node, earlier: &[String], script: &str, guard: Guard) -> Ou
         readers: reachable(before.queue_manager()),
         ..Outcome::default()
     };
+    let mut suspensions = Suspensions::default();
+    suspensions.note_members(*is_uniform);
+    commands.iter().for_each(|it| suspensions.read(it));
     for (position, (command, marked)) in commands.iter().zip(script.split(';')).enumerate() {
+        for queue in suspensions.uncounted() {
+            let depth = if script.contains(&format!("^CLEAR QL({queue})")) {
+                Remainder::Elsewhere
+            } else if has_messages(messages, queue.as_str()) {
+                Remainder::Here
+            } else {
+                Remainder::Nothing
+            };
+            suspensions.note_depth(queue, depth);
+        }
+        failures.note_suspensions(&suspensions);
         let remainder = |messages: &Messages| match queue_to_empty(command) {
             Some(it) if has_messages(messages, it.as_str()) => Remainder::Here,
             _ if marked.starts_with('^') => Remainder::Elsewhere,
@@ -191,24 +212,30 @@ fn run_on(node: &mut Node, earlier: &[String], script: &str, guard: Guard) -> Ou
                 failures.update(position);
                 failures.withheld().contains_key(&position)
             }
-            Guard::Running => running.refusal(&commands[position..]).is_some(),
+            Guard::Running => running
+                .refusal(&commands[position..], &suspensions)
+                .is_some(),
         };
         if is_withheld {
             outcome.withheld.push(position);
+            if let Some(Ok(Statement::StopChannel { name, .. })) = failures
+                .stop_instead(position)
+                .or(running.stop_instead())
+                .map(|it| parse(&it))
+            {
+                stopped.insert(name);
+            }
             running.note(command, ReasonCode::OBJECT_IN_USE, remainder(messages));
             continue;
         }
         let result = perform(state, messages, command, marked);
-        if let Ok(Statement::StopChannel { name, .. }) = parse(command) {
-            stopped.extend(
-                state
-                    .queue_manager()
-                    .channels
-                    .contains_key(&name)
-                    .then_some(name),
-            );
+        suspensions.note(command, result.err().unwrap_or(ReasonCode::NONE));
+        if let (Ok(Statement::StopChannel { name, .. }), Ok(())) = (parse(command), result) {
+            stopped.insert(name);
         } else if let Ok(Statement::StartChannel { name, .. }) = parse(command) {
             stopped.remove(&name);
+        } else if let Ok(Statement::Delete { name, .. }) = parse(command) {
+            stopped.retain(|it| it.as_str() != name);
         }
         if let Err(reason) = result {
             failures.note(state.queue_manager(), position, reason);

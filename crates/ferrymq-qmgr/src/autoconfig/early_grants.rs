@@ -4,15 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ferrymq_mqsc::{
-    Remainder, Statement, early_grants, emptied_queue, is_local, parse, purged_queue,
-    queue_to_empty, resumes_access,
+    Remainder, Statement, early_grants, emptied_queue, ineffective_suspension, is_local, parse,
+    purged_queue, queue_to_empty, resumes_access,
 };
 use ferrymq_types::{ChannelName, QueueManagerName};
 use serde::{Deserialize, Serialize};
 
 use super::moves::{filled_queues, is_drained};
-use crate::commands::CommandServer;
 use crate::commands::stages::has_messages_elsewhere;
+use crate::commands::{CommandServer, has_other_members};
 use crate::queue_managers::LocalQueueManager;
 
 /// The queues that a single copy must empty before it serves. They are saved with the progress, because the next start cannot tell that the access is new.
@@ -65,29 +65,43 @@ impl EarlyGrants {
         }
         let stopped = local.map(|it| it.channels.stopped());
         let filled = filled_queues(&objects, local, named).await;
+        let is_uniform = has_other_members(server, &objects);
         let grants = tokio::task::spawn_blocking(move || {
             let is_spared = |it| !is_replicated && spared.contains(&it);
             let was_stopped =
                 |it: &ChannelName| stopped.as_ref().is_none_or(|all| all.contains(it));
             let find = |queues, location, has_messages| {
                 let mut grants = early_grants(&objects, &written, queues, location, is_spared);
+                for (queue, it) in grants
+                    .iter()
+                    .filter(|_| has_messages && location == Remainder::Here)
+                {
+                    if let Some(cause) =
+                        ineffective_suspension(&objects, &written, queue, is_replicated, is_uniform)
+                    {
+                        return Err(format!(
+                            "{cause}, so before they take the messages off {queue}, {}. Give that access only after the queue is emptied",
+                            it.access
+                        ));
+                    }
+                }
                 // A replica serves meanwhile, so a grant takes effect at once unless the scripts suspend access.
                 grants.retain(|it, _| {
                     !is_replicated
                         || resumes_access(&objects, &written, it, has_messages, was_stopped)
                 });
-                grants
+                Ok(grants)
             };
-            let mut here = find(filled, Remainder::Here, true);
+            let mut here = find(filled, Remainder::Here, true)?;
             if is_replicated {
                 // An empty queue can fill while its readers are locked out.
-                here.extend(find(defined, Remainder::Here, false));
+                here.extend(find(defined, Remainder::Here, false)?);
             }
-            [here, find(shared, Remainder::Elsewhere, true)]
+            find(shared, Remainder::Elsewhere, true).map(|it| [here, it])
         });
         let [here, elsewhere] = grants.await.map_err(|error| {
             format!("their commands could not be checked ({error}). Report this")
-        })?;
+        })??;
         // Even DELETE PURGE leaves them if their member is down or has the queue open.
         for (queue, it) in elsewhere {
             if let Some(local) = local

@@ -328,7 +328,14 @@ impl Executor<'_> {
             if failures.has_ended() {
                 break;
             }
-            if let Some(answer) = withheld.remove(&position) {
+            if let Some(mut answer) = withheld.remove(&position) {
+                if let Some(stop) = failures.stop_instead(position) {
+                    answer.lines.extend(
+                        Box::pin(run(self.server, self.local, &stop, WHO, None, EVERYTHING))
+                            .await
+                            .lines,
+                    );
+                }
                 refusals.push((position, answer));
                 continue;
             }

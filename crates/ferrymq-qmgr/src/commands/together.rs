@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ferrymq_mqsc::{Answer, Remainder, RunningScript, ScriptGuard, Statement, without_secrets};
+use ferrymq_mqsc::{
+    Answer, Remainder, RunningScript, ScriptGuard, Statement, Suspensions, without_secrets,
+};
 use ferrymq_objects::{Action, KeptKind, ObjectKind, OperatorMessage};
 use ferrymq_types::{QueueName, ReasonCode};
 
@@ -45,9 +47,12 @@ pub(crate) async fn run_all(
     let mut answers: Vec<Answer> = Vec::with_capacity(commands.len());
     let mut definitions: Vec<Definition<'_>> = Vec::new();
     let (mut changed, mut guard) = (BTreeSet::new(), ScriptGuard::default());
+    let mut suspensions = Suspensions::default();
+    commands.iter().for_each(|it| suspensions.read(it));
     for command in commands {
         // Who is no administrator is asked for its rights each time: a command before may have changed them.
-        let definition = Definition::read(command).filter(|_| asker.is_none());
+        let definition = Definition::read(command)
+            .filter(|_| asker.is_none() && !suspensions.needs_result(command));
         // What one of them changed has to be seen before it is overwritten.
         let key = definition.as_ref().and_then(|d| d.action.key());
         let overwrites = definition.as_ref().is_some_and(|d| d.action.overwrites());
@@ -64,11 +69,13 @@ pub(crate) async fn run_all(
             }
             None => {
                 let answer = executor().run_guarded(command, &mut guard).await;
+                suspensions.note(command, answer.reason);
+                executor().count_unprotected(&mut suspensions).await;
                 let (earlier, rest) = commands.split_at(answers.len());
                 if let [_, rest @ ..] = rest
                     && !rest.is_empty()
                     && let remainder = executor().left_after(command, &answer).await
-                    && remainder != Remainder::Nothing
+                    && (remainder != Remainder::Nothing || !suspensions.unprotected().is_empty())
                 {
                     let mut script = Box::new(RunningScript::new(&first_objects, &[], stopped));
                     for (command, answer) in earlier.iter().zip(&answers) {
@@ -76,7 +83,9 @@ pub(crate) async fn run_all(
                     }
                     script.note(command, answer.reason, remainder);
                     answers.push(answer);
-                    answers.extend(Box::pin(run_rest(executor, rest, script, guard)).await);
+                    answers.extend(
+                        Box::pin(run_rest(executor, rest, script, guard, suspensions)).await,
+                    );
                     return answers;
                 }
                 answers.push(answer);
@@ -87,25 +96,33 @@ pub(crate) async fn run_all(
     answers
 }
 
-/// Runs the commands after one that has left messages on its queue, without those that would expose them.
+/// Runs the commands after leftovers or an ineffective suspension, without those that would expose messages.
 async fn run_rest<'a>(
     executor: impl Fn() -> Executor<'a>,
     commands: &[String],
     mut script: Box<RunningScript>,
     mut guard: ScriptGuard,
+    mut suspensions: Suspensions,
 ) -> Vec<Answer> {
     let (mut answers, mut unseen) = (Vec::new(), commands.to_vec());
     for command in commands {
         let rest = core::mem::take(&mut unseen);
-        let Ok((refusal, checked)) =
-            tokio::task::spawn_blocking(move || (script.refusal(&rest), script)).await
+        let Ok((refusal, checked)) = tokio::task::spawn_blocking(move || {
+            (script.refusal(&rest, &suspensions), (script, suspensions))
+        })
+        .await
         else {
             break;
         };
-        script = checked;
+        (script, suspensions) = checked;
         let answer = match refusal {
-            Some(refusal) => {
+            Some(mut refusal) => {
                 guard.note_skipped(command);
+                if let Some(stop) = script.stop_instead() {
+                    refusal
+                        .lines
+                        .extend(executor().run_guarded(&stop, &mut guard).await.lines);
+                }
                 refusal
             }
             None => executor().run_guarded(command, &mut guard).await,
@@ -115,6 +132,8 @@ async fn run_rest<'a>(
             answer.reason,
             executor().left_after(command, &answer).await,
         );
+        suspensions.note(command, answer.reason);
+        executor().count_unprotected(&mut suspensions).await;
         answers.push(answer);
     }
     answers.resize(

@@ -73,33 +73,23 @@ impl Lines {
 
     /// The next lines, as many as are there. None at the end.
     async fn some(&mut self) -> Result<Vec<String>, Failure> {
-        let mut some = Vec::from_iter(self.next().await?);
+        let lines = match self {
+            // The check of a command may depend on any later one.
+            Self::Given(lines) => return Ok(lines.collect()),
+            Self::Stdin(lines) => lines,
+        };
+        let mut some = Vec::from_iter(lines.recv().await.transpose()?);
         let mut bytes = some.first().map_or(0, String::len);
-        while !some.is_empty() && some.len() < LINES_AHEAD_MAX && bytes < BYTES_TOGETHER_MAX {
-            let line = match self {
-                Self::Given(_) => self.next().await?,
-                // Who writes them may wait for an answer.
-                Self::Stdin(lines) => match lines.try_recv() {
-                    Ok(line) => Some(line?),
-                    Err(_) => None,
-                },
-            };
-            match line {
-                Some(line) => {
-                    bytes = bytes.saturating_add(line.len());
-                    some.push(line);
-                }
-                None => break,
-            }
+        // The writer may be waiting for an answer.
+        while some.len() < LINES_AHEAD_MAX
+            && bytes < BYTES_TOGETHER_MAX
+            && let Ok(line) = lines.try_recv()
+        {
+            let line = line?;
+            bytes = bytes.saturating_add(line.len());
+            some.push(line);
         }
         Ok(some)
-    }
-
-    async fn next(&mut self) -> Result<Option<String>, Failure> {
-        match self {
-            Self::Given(lines) => Ok(lines.next()),
-            Self::Stdin(lines) => lines.recv().await.transpose(),
-        }
     }
 }
 
@@ -345,7 +335,8 @@ impl Script {
                 if defines(statement)
                     && self.connected.is_some()
                     && !self.is_shell
-                    && !self.leftovers.is_active() =>
+                    && !self.leftovers.is_active()
+                    && !self.leftovers.needs_result(&command) =>
             {
                 let response = self.define(invocation, &command).await?;
                 return Ok(self.keep(command, &response));
@@ -404,11 +395,17 @@ impl Script {
             .note(invocation, connected, &self.commands)
             .await;
         noted.map_err(|it| it.after(format!("{} commands processed; the last may have left messages, and the rest cannot be checked", self.commands.len())))?;
+        if refusal.is_some() {
+            return Ok(refusal);
+        }
         let next = command.to_owned();
-        Ok(refusal.or_else(|| {
-            self.leftovers
-                .refusal(core::iter::once(&next).chain(&self.upcoming))
-        }))
+        self.leftovers
+            .refuse(
+                invocation,
+                connected,
+                core::iter::once(&next).chain(&self.upcoming),
+            )
+            .await
     }
 
     /// Makes a definition, and with it those that follow it, whose answers are kept for their turn.
@@ -422,7 +419,9 @@ impl Script {
         let mut bytes = command.len();
         let following = self.upcoming.iter().take_while(|next| {
             bytes = bytes.saturating_add(next.len());
-            bytes <= BYTES_TOGETHER_MAX && parse(next).is_ok_and(|next| defines(&next))
+            bytes <= BYTES_TOGETHER_MAX
+                && parse(next).is_ok_and(|next| defines(&next))
+                && !self.leftovers.needs_result(next)
         });
         let together = core::iter::once(command).chain(following.map(String::as_str));
         let together = together.take(COMMANDS_TOGETHER_MAX).map(str::to_owned);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ferrymq_client::admin_wire::UniformCluster;
 use ferrymq_client::{Client, ClientError};
-use ferrymq_mqsc::Remainder;
+use ferrymq_mqsc::{Remainder, Suspensions};
 use ferrymq_types::{QueueName, ReasonCode};
 use futures::future::join_all;
 
@@ -54,22 +54,19 @@ pub(super) async fn left_on(
         .iter()
         .find_map(|it| sugar::attribute(it, "CURDEPTH"));
     match (ReasonCode::new(answer.reason), depth) {
-        (ReasonCode::NONE | ReasonCode::UNKNOWN_OBJECT_NAME, None) => {
-            return Ok(Remainder::Nothing);
-        }
-        (ReasonCode::NONE, Some("0")) => {}
-        _ => return Ok(Remainder::Here),
+        (ReasonCode::NONE | ReasonCode::UNKNOWN_OBJECT_NAME, None) => Ok(Remainder::Nothing),
+        (ReasonCode::NONE, Some("0")) => left_elsewhere(&client, connected, queue).await,
+        _ => Ok(Remainder::Here),
     }
+}
+
+async fn left_elsewhere(
+    client: &Client,
+    connected: &Connected,
+    queue: &QueueName,
+) -> Result<Remainder, Failure> {
     let Ok(found) = Box::pin(others(connected)).await else {
-        // The caller may not list the members, or the node is too old.
-        let shown = client
-            .admin()
-            .run_mqsc(&connected.queue_manager(), "DISPLAY QMGR ALL")
-            .await?;
-        let is_alone = shown.objects.first().is_some_and(|it| {
-            sugar::attribute(it, "UNICLUS").is_none_or(|it| it.trim().is_empty())
-        });
-        return Ok(if is_alone {
+        return Ok(if shows_cluster(client, connected).await? == Some(false) {
             Remainder::Nothing
         } else {
             Remainder::Elsewhere
@@ -87,6 +84,43 @@ pub(super) async fn left_on(
         return Ok(Remainder::Elsewhere);
     }
     Ok(Remainder::Nothing)
+}
+
+/// Whether the queue manager has `UNICLUS`, if the caller may see that. For a caller who may not list the members, or a node that is too old.
+async fn shows_cluster(client: &Client, connected: &Connected) -> Result<Option<bool>, Failure> {
+    let shown = client
+        .admin()
+        .run_mqsc(&connected.queue_manager(), "DISPLAY QMGR ALL")
+        .await?;
+    Ok(shown
+        .objects
+        .first()
+        .map(|it| sugar::attribute(it, "UNICLUS").is_some_and(|it| !it.trim().is_empty())))
+}
+
+/// Gives `suspensions` the facts that it needs before the next command.
+pub(super) async fn count_unprotected(
+    invocation: &Invocation,
+    connected: &Connected,
+    suspensions: &mut Suspensions,
+) -> Result<(), Failure> {
+    let client = || invocation.client_for_one(connected);
+    if suspensions.needs_members() {
+        suspensions.note_members(match Box::pin(others(connected)).await {
+            Ok(found) => found.is_some(),
+            Err(_) => shows_cluster(&client(), connected).await? == Some(true),
+        });
+    }
+    for queue in suspensions.uncounted() {
+        let mut messages = Box::pin(left_on(invocation, connected, &queue)).await?;
+        if messages == Remainder::Here
+            && Box::pin(left_elsewhere(&client(), connected, &queue)).await? == Remainder::Elsewhere
+        {
+            messages = Remainder::Elsewhere;
+        }
+        suspensions.note_depth(queue, messages);
+    }
+    Ok(())
 }
 
 pub(super) async fn remainders(

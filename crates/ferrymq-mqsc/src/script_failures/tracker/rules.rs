@@ -45,7 +45,7 @@ impl Leftover {
     }
 
     /// Describes access that the second of the `states` gives, but not the first. The command at `position` is the first between them.
-    fn new_access(
+    pub(super) fn new_access(
         &self,
         access: &mut InterimAccess<'_>,
         position: usize,
@@ -124,10 +124,11 @@ impl Leftover {
             resumes: serves
                 || access.has_new_partner([before, state], channel, queue, self.targets()),
             admits: serves && repeats.stopped().contains(channel),
+            // A run that refuses this START leaves the sender stopped.
             sender: self
                 .senders
                 .get(channel)
-                .filter(|it| self.intent != Intent::Keep || repeats.may_have_refused_start(it)),
+                .filter(|it| self.intent != Intent::Keep || repeats.stopped().contains(*it)),
         }
     }
 

@@ -197,16 +197,16 @@ fn count_lasting_refusals(
             is_refused(&mut node, &[], &script, Guard::Whole),
             "second run: {script}"
         );
-        // A sender that is not stopped is not suspended.
-        if !matches!(parse(resume), Ok(Statement::StartChannel { name, .. }) if !node.stopped.contains(&name))
-        {
-            assert!(
-                is_refused(&mut node, &[], &script, Guard::Startup),
-                "at startup: {script}"
-            );
-        }
+        assert!(
+            is_refused(&mut node, &[], &script, Guard::Startup),
+            "at startup: {script}"
+        );
         let mut node = Node::new(before);
         run_on(&mut node, &[], &head, Guard::None);
+        node.stopped = crate::channels_to_hold(
+            (before.queue_manager(), &BTreeSet::new()),
+            (node.state.queue_manager(), &node.stopped),
+        );
         assert!(
             is_refused(&mut node, &commands(&head), &tail, Guard::Running),
             "late export: {script}"
@@ -298,6 +298,10 @@ fn regression_no_later_run_releases_leftovers_to_a_new_partner() {
     for (channel, grant) in [
         ("OUT", "ALTER CHANNEL(OUT) CHLTYPE(SDR) CONNAME('b')"),
         ("OUT", "ALTER CHANNEL(OUT) CHLTYPE(SDR) SSLPEER('CN=b')"),
+        (
+            "OUT",
+            "DELETE CHANNEL(OUT);DEFINE CHANNEL(OUT) CHLTYPE(SDR) CONNAME('b') XMITQ(X)",
+        ),
         (
             "NEW",
             "DEFINE CHANNEL(NEW) CHLTYPE(SDR) CONNAME('b') XMITQ(X)",
@@ -466,42 +470,39 @@ fn regression_no_later_run_replaces_a_suspended_channel_under_another_name() {
 }
 
 #[test]
-fn regression_a_mistyped_suspension_is_a_missed_restriction_only_with_an_early_grant() {
-    let before = base();
-    let reason = ferrymq_types::mqrccf::COMMAND_FAILED;
-    let script = Restrictions::new(
-        before.queue_manager(),
-        &commands("+PAY.EU;CLEAR QL(PAY.EU)"),
-    );
-    for other in [
-        "ALTER QL(OWN) DESCR('get orders') WRONG",
-        "ALTER QL(OWN) GET(ENABLED) WRONG",
+fn regression_an_unchanged_script_restarts_its_sender() {
+    let define = "DEFINE CHANNEL(OUT) CHLTYPE(SDR) CONNAME('a') XMITQ(X) REPLACE";
+    for first in [
+        "PING QMGR",
+        "STOP CHANNEL(OUT)",
+        "STOP CHANNEL(OUT);DELETE CHANNEL(OUT)",
     ] {
-        assert!(
-            !script.is_missed(before.queue_manager(), other, reason),
-            "{other}"
+        let (mut node, script) = (
+            Node::new(&base()),
+            format!("{first};{define};DELETE QL(X);START CHANNEL(OUT)"),
         );
-    }
-    for suspend in [
-        "ALTER QL(PAY.EU) GET(DISABLD)",
-        "ALTER CHANNEL(A) MAXINST(0)",
-        "stop chanel(a)",
-        "STPO CHANNEL(A)",
-        "ALTER QL(PAY.EU) GETT(DISABLED)",
-    ] {
-        for (rest, is_missed) in [
-            ("+PAY.EU;CLEAR QL(PAY.EU)", true),
-            ("CLEAR QL(PAY.EU);+PAY.EU", false),
-        ] {
-            let script = Restrictions::new(
-                before.queue_manager(),
-                &commands(&format!("{suspend};{rest}")),
-            );
-            assert_eq!(
-                script.is_missed(before.queue_manager(), suspend, reason),
-                is_missed,
-                "{suspend};{rest}"
+        for guard in [Guard::Running, Guard::Whole, Guard::Startup] {
+            assert!(
+                run_on(&mut node, &[], &script, guard).withheld.is_empty(),
+                "{script}"
             );
         }
     }
+    let (before, stopped) = (base(), ["OUT".parse().unwrap()].into());
+    assert!(
+        crate::channels_to_hold(
+            (before.queue_manager(), &BTreeSet::new()),
+            (before.queue_manager(), &stopped)
+        )
+        .is_empty()
+    );
+    // Its START is refused, but it may be running.
+    let mut node = Node::new(&base());
+    run_on(
+        &mut node,
+        &[],
+        &format!("{define};!CLEAR QL(X);START CHANNEL(OUT)"),
+        Guard::Whole,
+    );
+    assert!(!node.stopped.iter().any(|it| it.as_str() == "OUT"));
 }

@@ -65,20 +65,23 @@ impl Runner<'_> {
         if let Some(cause) = missed.or(result.forecast.exposure).or(left_open) {
             return Ok(Some(Ending::Cancelled(cause)));
         }
-        Ok(Box::pin(self.mark_if_unsafe(result.forecast.must_finish))
-            .await
-            .err())
+        Ok(match Box::pin(self.find_early_grants()).await {
+            Ok(grants) => Box::pin(self.mark_if_unsafe(result.forecast.must_finish, grants))
+                .await
+                .err(),
+            Err(cause) => Some(Ending::Cancelled(cause)),
+        })
     }
 
-    /// Keeps a single copy from serving before the end of its scripts, if they pass through an unsafe state or have an early grant.
-    async fn mark_if_unsafe(&mut self, must_finish: bool) -> Result<(), Ending> {
+    /// The error says why the scripts must not run.
+    async fn find_early_grants(&self) -> Result<EarlyGrants, String> {
         let spared = (0..self.written.len())
             .filter(|it| self.skip(*it, &ScriptGuard::default()) == Some(Skip::Precaution));
         let written = self
             .written
             .iter()
             .map(|it| self.progress.moves.continued(it));
-        let grants = EarlyGrants::find(
+        EarlyGrants::find(
             self.server,
             self.name,
             written.collect(),
@@ -86,7 +89,14 @@ impl Runner<'_> {
             spared.collect(),
         )
         .await
-        .map_err(Ending::Cancelled)?;
+    }
+
+    /// Keeps a single copy from serving before the end of its scripts, if they pass through an unsafe state or have an early grant.
+    async fn mark_if_unsafe(
+        &mut self,
+        must_finish: bool,
+        grants: EarlyGrants,
+    ) -> Result<(), Ending> {
         let unsaved = |cause| {
             Ending::Cancelled(format!(
                 "they grant access before they restrict it or empty its queue, and their progress cannot be saved ({cause}). Check the disk and its free space"

@@ -67,6 +67,12 @@ impl<'a> StageFailures<'a> {
         }
     }
 
+    pub(super) fn stop_instead(&self, position: usize) -> Option<String> {
+        self.script
+            .as_ref()?
+            .stop_instead(self.start.saturating_add(position))
+    }
+
     pub(in crate::commands) const fn has_ended(&self) -> bool {
         self.script.is_none()
     }

@@ -359,3 +359,31 @@ async fn regression_a_grant_must_follow_the_purge_of_another_members_messages() 
     assert_eq!(depth(&rig, 1, "A").await, Some(0));
     rig.stop().await;
 }
+
+#[tokio::test]
+async fn regression_a_request_refuses_an_early_grant_after_an_ineffective_suspension() {
+    let rig = Rig::uniform("DEFINE QLOCAL(A)\nDEFINE CHANNEL(SHOP) CHLTYPE(SVRCONN)").await;
+    for (suspension, grants) in [
+        ("STOP CHANNEL(SHOP)", false),
+        ("ALTER QLOCAL(TYPO) GET(DISABLED)", false),
+        ("ALTER QLOCAL(A) GET(DISABLED)", true),
+    ] {
+        assert_eq!(fill(&rig, 0, "A").await, 0);
+        let script = [suspension, GRANT, "CLEAR QLOCAL(A)"].map(str::to_owned);
+        Box::pin(run_all(
+            rig.server(),
+            &member(&rig, 0),
+            &script,
+            "test",
+            None,
+            None,
+        ))
+        .await;
+        assert_eq!(
+            (is_granted(&rig), depth(&rig, 0, "A").await),
+            (grants, Some(0)),
+            "{suspension}"
+        );
+    }
+    rig.stop().await;
+}

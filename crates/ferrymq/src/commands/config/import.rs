@@ -80,8 +80,11 @@ pub(super) async fn run(
         Translated::Command { command, .. } => Some(command.clone()),
         Translated::Left { .. } => None,
     }));
-    let texts = Vec::from_iter(script.iter().map(|it| it.text.clone()));
-    let restrictions = Restrictions::new(definitions.queue_manager(), &texts);
+    let written = Vec::from_iter(steps.iter().map(|step| match step {
+        Translated::Command { command, .. } => command.text.clone(),
+        Translated::Left { .. } => String::new(),
+    }));
+    let restrictions = Restrictions::new(definitions.queue_manager(), &written);
     let node = match &target {
         Some((connected, _)) => {
             Box::pin(restrictions::ask_node(invocation, connected, &script)).await?
@@ -93,10 +96,6 @@ pub(super) async fn run(
         Origin::Activemq | Origin::Artemis => Forecast::default(),
     };
     target.take_if(|_| !forecast.missed.is_empty());
-    let written = Vec::from_iter(steps.iter().map(|step| match step {
-        Translated::Command { command, .. } => command.text.clone(),
-        Translated::Left { .. } => String::new(),
-    }));
     let original = definitions.clone();
     let (mut lines, statements) = judge(from, steps, &mut definitions, &forecast);
     let mut cancellation = (!forecast.missed.is_empty()).then_some(
@@ -118,6 +117,7 @@ pub(super) async fn run(
                         target,
                         &original,
                         &statements,
+                        &written,
                         stages,
                     ))
                     .await?,
@@ -135,7 +135,9 @@ pub(super) async fn run(
     }
     for (position, (text, statement)) in written.iter().zip(&statements).enumerate() {
         if let (Some(execution), None) = (&mut execution, statement) {
-            execution.note_invalid(invocation, position, text).await?;
+            execution
+                .note_invalid(invocation, position, text, forecast.reason(position))
+                .await?;
         }
     }
     // For Ctrl-C and a timeout.

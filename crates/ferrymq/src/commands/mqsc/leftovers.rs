@@ -1,16 +1,16 @@
-//! Keeps a script from exposing the messages that its `MOVE`, `CLEAR` or `DELETE` has left.
+//! Keeps a script from exposing the messages that its `MOVE`, `CLEAR` or `DELETE` has left, or has yet to take.
 
 use std::collections::{BTreeSet, VecDeque};
 
 use ferrymq_mqsc::{
-    Answer, Remainder, RunningScript, Statement, UncheckedScript, definitions, parse,
-    queue_to_empty,
+    Answer, Remainder, RunningScript, Statement, Suspensions, UncheckedScript, channels_to_hold,
+    definitions, parse, queue_to_empty,
 };
 use ferrymq_types::{ChannelName, ReasonCode};
 
 use super::CommandDocument;
 use crate::commands::config::{exported, parse_export};
-use crate::commands::remainders::left_on;
+use crate::commands::remainders::{count_unprotected, left_on};
 use crate::commands::sugar::{attribute, queue_manager_name};
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation};
@@ -42,14 +42,15 @@ enum Script {
 pub(super) struct LeftoverGuard {
     early: Option<Snapshot>,
     has_tried_export: bool,
-    /// `None` until a command has left messages.
+    suspensions: Suspensions,
+    /// `None` until messages need protection.
     script: Option<Script>,
     /// The number of commands whose results it has seen.
     noted: usize,
 }
 
 impl LeftoverGuard {
-    /// Exports the definitions early, so that the script may restore access which it suspends for a `MOVE`.
+    /// Takes each command once, as it is read. Exports the definitions early, so that the script may restore access which it suspends for a `MOVE`.
     pub(super) async fn look_ahead(
         &mut self,
         connected: &Connected,
@@ -57,6 +58,7 @@ impl LeftoverGuard {
         upcoming: &VecDeque<String>,
         more_may_follow: bool,
     ) {
+        upcoming.iter().for_each(|it| self.suspensions.read(it));
         let mut rest = upcoming.iter();
         if !self.has_tried_export
             && self.script.is_none()
@@ -88,20 +90,44 @@ impl LeftoverGuard {
             {
                 remainder = Box::pin(left_on(invocation, connected, &queue)).await?;
             }
-            if !self.is_active() && remainder != Remainder::Nothing {
-                match Box::pin(self.start(connected, done.split_at(position).0)).await {
-                    Ok(script) => self.script = Some(Script::Checked(script)),
-                    Err(failure) if failure.reason() == Some(ReasonCode::NOT_AUTHORIZED) => {
-                        self.script = Some(Script::Unchecked(UncheckedScript::default()));
-                    }
-                    Err(failure) => return Err(failure),
-                }
+            if remainder != Remainder::Nothing {
+                self.activate(connected, done.split_at(position).0).await?;
             }
+            self.suspensions.note(&it.command, reason);
             match &mut self.script {
                 Some(Script::Checked(script)) => script.note(&it.command, reason, remainder),
-                Some(Script::Unchecked(script)) => script.note(&it.command, remainder),
+                Some(Script::Unchecked(script)) => script.note(&it.command, reason, remainder),
                 None => {}
             }
+        }
+        Box::pin(count_unprotected(
+            invocation,
+            connected,
+            &mut self.suspensions,
+        ))
+        .await?;
+        if !self.suspensions.unprotected().is_empty() {
+            self.activate(connected, done).await?;
+        }
+        Ok(())
+    }
+
+    async fn activate(
+        &mut self,
+        connected: &Connected,
+        done: &[CommandDocument],
+    ) -> Result<(), Failure> {
+        if !self.is_active() {
+            self.script = Some(match Box::pin(self.start(connected, done)).await {
+                Err(failure) if failure.reason() == Some(ReasonCode::NOT_AUTHORIZED) => {
+                    let mut script = UncheckedScript::default();
+                    for (_, it) in results(done, 0) {
+                        script.note(&it.command, ReasonCode::new(it.mqrc), Remainder::Nothing);
+                    }
+                    Script::Unchecked(script)
+                }
+                result => Script::Checked(result?),
+            });
         }
         Ok(())
     }
@@ -117,18 +143,22 @@ impl LeftoverGuard {
             let early = parse_export(&snapshot.export)?;
             let mut replayed = early.clone();
             let succeeded = results(done, snapshot.position).filter(|(_, it)| it.mqrc == 0);
-            let mut may_have_granted = false;
+            let mut has_moved = false;
             for statement in succeeded.flat_map(|(_, it)| parse(&it.command)) {
-                let action = statement.action();
-                may_have_granted |=
-                    action.is_some() || matches!(statement, Statement::MoveQueue { .. });
-                drop(action.map(|it| replayed.apply(it)));
+                has_moved |= matches!(statement, Statement::MoveQueue { .. });
+                drop(statement.action().map(|it| replayed.apply(it)));
             }
-            // Otherwise somebody else has changed them since.
-            if definitions(replayed.queue_manager()) == definitions(before.queue_manager()) {
+            let expected = definitions(replayed.queue_manager());
+            if expected == definitions(before.queue_manager()) {
                 (before, first) = (early, snapshot);
-            } else if !may_have_granted {
-                first.stopped = snapshot.stopped;
+            } else if !has_moved && expected == definitions(early.queue_manager()) {
+                // Only others have changed them, so the new export hides no grant of this script.
+                first = snapshot;
+            } else {
+                first.stopped = channels_to_hold(
+                    (early.queue_manager(), &snapshot.stopped),
+                    (before.queue_manager(), &first.stopped),
+                );
             }
         }
         let mut objects = before.queue_manager().clone();
@@ -152,14 +182,45 @@ impl LeftoverGuard {
         self.script.is_some()
     }
 
-    pub(super) fn refusal<'a>(
+    /// Whether later commands must not go in one request with this one.
+    pub(super) fn needs_result(&self, command: &str) -> bool {
+        self.suspensions.needs_result(command)
+    }
+
+    /// The answer to give in place of running the first of the `rest`. A sender that must not start is stopped.
+    pub(super) async fn refuse<'a>(
         &mut self,
+        invocation: &Invocation,
+        connected: &Connected,
         mut rest: impl Iterator<Item = &'a String>,
-    ) -> Option<Answer> {
-        match self.script.as_mut()? {
-            Script::Checked(script) => script.refusal(rest),
-            Script::Unchecked(script) => script.refusal(rest.next()?),
+    ) -> Result<Option<Answer>, Failure> {
+        let (mut answer, stop) = match &mut self.script {
+            Some(Script::Checked(script)) => (
+                script.refusal(rest, &self.suspensions),
+                script.stop_instead(),
+            ),
+            Some(Script::Unchecked(script)) => rest
+                .next()
+                .map(|it| {
+                    (
+                        script.refusal(it, &self.suspensions),
+                        script.stop_instead(it),
+                    )
+                })
+                .unwrap_or_default(),
+            None => (None, None),
+        };
+        if let Some((answer, stop)) = answer.as_mut().zip(stop) {
+            let client = invocation.client_for_one(connected);
+            answer.lines.extend(
+                client
+                    .admin()
+                    .run_mqsc(&connected.queue_manager(), &stop)
+                    .await?
+                    .lines,
+            );
         }
+        Ok(answer)
     }
 }
 

@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use ferrymq_mqsc::{
-    Rehearsal, Remainder, Restrictions, ScriptFailures, Statement, moves_to, queue_to_empty,
+    Rehearsal, Remainder, Restrictions, ScriptFailures, Statement, Suspensions, moves_to,
+    queue_to_empty,
 };
 use ferrymq_types::ReasonCode;
 
 use super::stages::{NO_PLANS, Stage};
 use crate::commands::config::Runner;
-use crate::commands::remainders::left_on;
+use crate::commands::remainders::{count_unprotected, left_on};
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation};
 
@@ -22,6 +23,11 @@ pub(super) struct Execution<'a> {
     /// With the commands that have succeeded.
     reached: Rehearsal,
     failures: ScriptFailures,
+    suspensions: Suspensions,
+    /// The invalid commands that `suspensions` does not have yet.
+    invalid: VecDeque<(usize, String, ReasonCode)>,
+    /// The positions of the commands that empty a queue.
+    emptying: BTreeSet<usize>,
     has_new_failure: bool,
     /// The refusal, if any, of each command of the current stage, and of those that are withheld.
     results: BTreeMap<usize, Option<String>>,
@@ -34,6 +40,7 @@ impl<'a> Execution<'a> {
         (connected, version): (Connected, u64),
         before: &Rehearsal,
         script: &'a [Option<Statement>],
+        written: &[String],
         stages: Vec<Stage>,
     ) -> Result<Self, Failure> {
         let mut singles = BTreeMap::from_iter(
@@ -63,6 +70,8 @@ impl<'a> Execution<'a> {
                 .iter()
                 .map(|it| it.as_ref().map(ToString::to_string).unwrap_or_default()),
         );
+        let mut suspensions = Suspensions::default();
+        written.iter().for_each(|it| suspensions.read(it));
         Ok(Self {
             runner,
             script,
@@ -73,6 +82,12 @@ impl<'a> Execution<'a> {
                 Restrictions::new(before.queue_manager(), &texts),
                 stopped,
             ),
+            suspensions,
+            invalid: VecDeque::new(),
+            emptying: (0..)
+                .zip(written)
+                .filter_map(|(position, it)| queue_to_empty(it).map(|_| position))
+                .collect(),
             has_new_failure: false,
             results: BTreeMap::new(),
         })
@@ -89,14 +104,15 @@ impl<'a> Execution<'a> {
             self.runner.skip(text);
             return Ok(None);
         };
-        self.withhold_from(position);
+        Box::pin(self.withhold_from(invocation, position)).await?;
         if let Some(stage) = self.stages.pop_front_if(|it| it.first() == Some(&position)) {
             Box::pin(self.run_stage(invocation, position, stage)).await?;
         }
-        let refusal = if self.singles.remove(&position).is_some() {
+        let mut refusal = if self.singles.remove(&position).is_some() {
             let text = &statement.to_string();
             match Box::pin(self.runner.next_result(invocation)).await? {
                 Ok(lines) => {
+                    self.suspensions.note(text, ReasonCode::NONE);
                     self.note_remainder(position, text, Remainder::of_answer(&lines));
                     None
                 }
@@ -112,6 +128,15 @@ impl<'a> Execution<'a> {
                 .flatten()
                 .inspect(|_| self.runner.skip(&statement.to_string()))
         };
+        if let Some((why, stop)) = refusal.as_mut().zip(self.failures.stop_instead(position)) {
+            let connected = self.runner.connected();
+            let answer = invocation
+                .client_for_one(connected)
+                .admin()
+                .run_mqsc(&connected.queue_manager(), &stop)
+                .await?;
+            *why = format!("{why} {}", answer.lines.join(" "));
+        }
         if let Some(action) = statement.action().filter(|_| refusal.is_none()) {
             drop(self.reached.apply(action));
         }
@@ -124,7 +149,9 @@ impl<'a> Execution<'a> {
         invocation: &Invocation,
         position: usize,
         text: &str,
+        reason: ReasonCode,
     ) -> Result<(), Failure> {
+        self.invalid.push_back((position, text.to_owned(), reason));
         self.failures.note_omitted(position, text);
         self.check_remainder(invocation, position, text).await
     }
@@ -158,12 +185,24 @@ impl<'a> Execution<'a> {
     }
 
     /// Takes back the commands from `next` on that depend on the failures so far.
-    fn withhold_from(&mut self, next: usize) {
-        if self.runner.is_ahead()
-            || self.runner.is_interrupted()
-            || !std::mem::take(&mut self.has_new_failure)
-        {
-            return;
+    async fn withhold_from(&mut self, invocation: &Invocation, next: usize) -> Result<(), Failure> {
+        if self.runner.is_ahead() || self.runner.is_interrupted() {
+            return Ok(());
+        }
+        // One request can span an invalid suspension and the grant after it.
+        let end = self
+            .emptying
+            .range(next..)
+            .next()
+            .copied()
+            .unwrap_or_default();
+        while let Some((_, text, reason)) = self.invalid.pop_front_if(|(it, ..)| *it < end) {
+            self.suspensions.note_failure(&text, reason);
+        }
+        count_unprotected(invocation, self.runner.connected(), &mut self.suspensions).await?;
+        self.failures.note_suspensions(&self.suspensions);
+        if !std::mem::take(&mut self.has_new_failure) && self.suspensions.unprotected().is_empty() {
+            return Ok(());
         }
         self.failures.update(next);
         let count = self.singles.len();
@@ -177,6 +216,7 @@ impl<'a> Execution<'a> {
             self.runner
                 .narrow_to(self.singles.values().copied().cloned().collect());
         }
+        Ok(())
     }
 
     /// Repeats the plan without its refused commands, and without those that depend on them.
@@ -188,7 +228,7 @@ impl<'a> Execution<'a> {
     ) -> Result<(), Failure> {
         let script = self.script;
         loop {
-            self.withhold_from(first);
+            Box::pin(self.withhold_from(invocation, first)).await?;
             let open = stage.iter().filter(|it| !self.results.contains_key(it));
             let rest =
                 Vec::from_iter(open.filter_map(|it| Some((*it, script.get(*it)?.as_ref()?))));
@@ -225,6 +265,9 @@ impl<'a> Execution<'a> {
     }
 
     fn note_refusal(&mut self, position: usize, reason: ReasonCode) {
+        if let Some(Some(statement)) = self.script.get(position) {
+            self.suspensions.note(&statement.to_string(), reason);
+        }
         self.failures
             .note(self.reached.queue_manager(), position, reason);
         self.has_new_failure = true;

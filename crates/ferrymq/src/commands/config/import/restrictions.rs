@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_mqsc::{Answer, Rehearsal, Restrictions, ScriptCommand, Statement, emptied_queue};
+use ferrymq_mqsc::{Rehearsal, Restrictions, ScriptCommand, Statement, emptied_queue};
 use ferrymq_objects::Command;
 use ferrymq_types::{QueueName, ReasonCode, mqrccf};
 
@@ -25,6 +25,17 @@ pub(super) struct Forecast {
     pub(super) missed: BTreeSet<usize>,
     /// The causes that a rehearsal cannot find. These commands are not sent.
     pub(super) refused: BTreeMap<usize, Vec<String>>,
+    reasons: BTreeMap<usize, ReasonCode>,
+}
+
+impl Forecast {
+    /// Why a command that is not sent would fail.
+    pub(super) fn reason(&self, position: usize) -> ReasonCode {
+        self.reasons
+            .get(&position)
+            .copied()
+            .unwrap_or(mqrccf::COMMAND_FAILED)
+    }
 }
 
 pub(super) fn forecast(
@@ -41,6 +52,7 @@ pub(super) fn forecast(
         if reason == ReasonCode::NONE {
             continue;
         }
+        forecast.reasons.insert(position, reason);
         if restrictions.is_missed(definitions.queue_manager(), &command.text, reason) {
             forecast.missed.insert(position);
         } else if !answer.is_empty() && reason != ReasonCode::Q_NOT_EMPTY {
@@ -60,17 +72,10 @@ pub(super) fn forecast(
 }
 
 fn rehearse(definitions: &mut Rehearsal, command: &ScriptCommand) -> ReasonCode {
-    match &command.statement {
-        Err(_) => mqrccf::COMMAND_FAILED,
-        Ok(Statement::NotSupported { what }) => Answer::not_supported(what).reason,
-        Ok(statement) => match statement.check_against(definitions.queue_manager()) {
-            Err(answer) => answer.reason,
-            Ok(()) => statement
-                .action()
-                .and_then(|it| definitions.apply(it).err())
-                .map_or(ReasonCode::NONE, |it| it.reason()),
-        },
-    }
+    command
+        .statement
+        .as_ref()
+        .map_or(mqrccf::COMMAND_FAILED, |it| definitions.attempt(it))
 }
 
 /// The node checks the definitions as a plan. One of release 0.2.0 cannot, but is known to refuse the commands of later releases.
