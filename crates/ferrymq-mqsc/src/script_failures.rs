@@ -289,7 +289,10 @@ impl ScriptFailures {
             }
             let mut deletions = dependents::premature_deletions(&script, &found).split_off(&next);
             deletions.retain(|it, _| {
-                *it >= self.suspensions_end || !script.get(it).is_some_and(deletes_channel_or_alias)
+                *it >= self.suspensions_end
+                    || !script
+                        .get(it)
+                        .is_some_and(|it| suspends_by_deletion(it, &script))
             });
             found.extend(
                 deletions
@@ -421,8 +424,14 @@ impl ScriptFailures {
     }
 }
 
-fn deletes_channel_or_alias(statement: &Statement) -> bool {
-    matches!(statement, Statement::Delete { kind, .. } if kind.class() == ObjectClass::Channel || *kind == DeleteKind::Kind(ObjectKind::AliasQueue))
+/// Whether a command deletes an alias, or a channel that the `script` does not stop.
+fn suspends_by_deletion(statement: &Statement, script: &BTreeMap<usize, Statement>) -> bool {
+    let Statement::Delete { kind, name, .. } = statement else {
+        return false;
+    };
+    let stops = |it: &Statement| matches!(it, Statement::StopChannel { name: channel, .. } if channel.as_str() == name);
+    *kind == DeleteKind::Kind(ObjectKind::AliasQueue)
+        || (kind.class() == ObjectClass::Channel && !script.values().any(stops))
 }
 
 fn refusal(cause: &str) -> String {

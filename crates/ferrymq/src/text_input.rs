@@ -39,12 +39,20 @@ pub(crate) fn script_lines(ahead: usize) -> mpsc::Receiver<Result<String, Failur
     receiver
 }
 
+fn open_stdin() -> io::Result<File> {
+    io::stdin().as_fd().try_clone_to_owned().map(File::from)
+}
+
+pub(crate) fn stdin_is_file() -> bool {
+    open_stdin()
+        .and_then(|it| it.metadata())
+        .is_ok_and(|it| it.is_file())
+}
+
 /// A redirected file is checked whole before any of it runs. A pipe is decoded as it arrives, because its writer may wait for answers.
 fn decode_stdin(send: impl Fn(&str) -> bool) -> io::Result<()> {
-    let stdin = File::from(io::stdin().as_fd().try_clone_to_owned()?);
-    let is_file = stdin.metadata()?.is_file();
-    let mut stdin = BufReader::new(stdin);
-    if is_file || text_file::is_wide(stdin.fill_buf()?) {
+    let mut stdin = BufReader::new(open_stdin()?);
+    if stdin_is_file() || text_file::is_wide(stdin.fill_buf()?) {
         send(&text_file::read(stdin, Syntax::Script, LENGTH_MAX)?);
         return Ok(());
     }

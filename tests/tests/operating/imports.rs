@@ -480,6 +480,9 @@ fn regression_no_script_runs_an_early_grant_after_a_failed_suspension() {
             done
             ferrymq config export | grep newcomers && exit 1
         done
+        { head -3 start.mqsc; yes "* $(printf %0999d 0)" | head -2000; echo 'CLEAR QLOCAL(PAY)'; } >long
+        ferrymq put PAY old; ferrymq mqsc -f long | grep 'does not suspend access'
+        ferrymq put PAY old; ferrymq mqsc <long | grep 'does not suspend access'
         # While a single copy starts, only its senders can read.
         ferrymq put PAY kept --persistent
         stop; serve; ferrymq config export | grep newcomers

@@ -1,6 +1,6 @@
 //! Guards a script that runs command by command, and whose end may not be known yet.
 //!
-//! As in `runmqsc`, it continues after any failure, until a `MOVE`, `CLEAR` or `DELETE` leaves messages, or a suspension before one is ineffective. From then on, [`ScriptFailures`] applies.
+//! As in `runmqsc`, it continues after any failure, until a `MOVE`, `CLEAR` or `DELETE` leaves messages, or a suspension before one may be ineffective. From then on, [`ScriptFailures`] applies.
 
 use std::collections::BTreeSet;
 

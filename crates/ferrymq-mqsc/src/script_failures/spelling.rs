@@ -12,7 +12,7 @@ pub(super) fn words(command: &str) -> Vec<String> {
         .zip([false, true].into_iter().cycle())
     {
         let mut found = part
-            .split(|it: char| it.is_whitespace() || "(),".contains(it))
+            .split(|it: char| it.is_whitespace() || "(),=:".contains(it))
             .filter(|it| !it.is_empty());
         if is_quoted {
             words.extend(found.next().map(str::to_owned));

@@ -21,6 +21,10 @@ pub struct Suspensions {
     has_other_members: Option<bool>,
     /// The objects that the script defines or deletes. If one is not found, its name is still as meant.
     managed: BTreeSet<DefinitionKey>,
+    /// Those that it redefines after the last command that empties a queue, as far as it is read.
+    just_redefined: Vec<DefinitionKey>,
+    /// Those that it redefines before it empties a queue.
+    redefined: BTreeSet<DefinitionKey>,
     /// The number of remaining commands that empty each queue.
     to_empty: BTreeMap<QueueName, usize>,
     /// Where each of those has messages, once it is counted.
@@ -32,14 +36,17 @@ impl Suspensions {
     pub fn read(&mut self, command: &str) {
         let statement = parse(command);
         if let Ok(Statement::Define { kind, name, .. }) = &statement {
-            self.managed
-                .insert(DefinitionKey::object(kind.class(), name));
+            self.just_redefined.extend(
+                self.managed
+                    .replace(DefinitionKey::object(kind.class(), name)),
+            );
             return;
         } else if let Ok(Statement::Delete { kind, name, .. }) = &statement {
             self.managed
                 .insert(DefinitionKey::object(kind.class(), name));
         }
         if let Some(queue) = queue_to_empty(command) {
+            self.redefined.extend(self.just_redefined.drain(..));
             let count = self.to_empty.entry(queue).or_default();
             *count = count.saturating_add(1);
         }
@@ -55,7 +62,7 @@ impl Suspensions {
     pub fn note(&mut self, command: &str, reason: ReasonCode) {
         let statement = parse(command).ok();
         match statement.as_ref().filter(|_| reason == ReasonCode::NONE) {
-            Some(statement) => self.attempts.note_success(statement),
+            Some(statement) => _ = self.attempts.note_success(statement),
             None => self.note_failure(command, reason),
         }
         if !self.to_empty.is_empty()
@@ -90,7 +97,9 @@ impl Suspensions {
     /// The queues whose depths are needed before the next command.
     #[must_use]
     pub fn uncounted(&self) -> Vec<QueueName> {
-        if self.to_empty.len() == self.depths.len() || self.attempts().any_cause().is_none() {
+        if self.to_empty.len() == self.depths.len()
+            || !self.attempts().may_be_ineffective(&self.redefined)
+        {
             return Vec::new();
         }
         self.to_empty
@@ -110,7 +119,7 @@ impl Suspensions {
     pub fn unprotected(&self) -> BTreeMap<QueueName, Remainder> {
         let mut filled = self.depths.clone();
         filled.retain(|_, it| *it != Remainder::Nothing);
-        if !filled.is_empty() && self.attempts().any_cause().is_none() {
+        if !filled.is_empty() && !self.attempts().may_be_ineffective(&self.redefined) {
             filled.clear();
         }
         filled
@@ -124,7 +133,7 @@ impl Suspensions {
 
 /// For a check before the script runs. Describes a suspension that will be ineffective when the script empties `queue`.
 ///
-/// Unless the queue manager `is_serving` meanwhile, only its senders can read.
+/// Unless the queue manager `is_serving` meanwhile, only its senders and the other members can read.
 #[must_use]
 pub fn ineffective_suspension(
     before: &QueueManager,
@@ -134,7 +143,12 @@ pub fn ineffective_suspension(
     has_other_members: bool,
 ) -> Option<String> {
     if !is_serving && usage(before, queue) != Some(Usage::Transmission) {
-        return None;
+        let is_shared = before
+            .queues
+            .get(queue)
+            .is_none_or(|it| it.base().is_shared());
+        return (has_other_members && is_shared)
+            .then(|| "other members of the uniform cluster serve meanwhile".to_owned());
     }
     let (mut suspensions, mut state) = (Suspensions::default(), Rehearsal::of(before));
     suspensions.note_members(has_other_members);
@@ -143,7 +157,10 @@ pub fn ineffective_suspension(
         let objects = state.queue_manager();
         if queue_to_empty(command).as_ref() == Some(queue)
             && !is_get_disabled(objects, queue)
-            && let Some(cause) = suspensions.attempts().cause(before, queue, Remainder::Here)
+            && let Some(cause) =
+                suspensions
+                    .attempts()
+                    .cause([before, objects], queue, Remainder::Here)
         {
             return Some(cause);
         }

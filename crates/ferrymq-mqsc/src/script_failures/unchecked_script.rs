@@ -65,7 +65,7 @@ impl UncheckedScript {
                 && (adds_authority(&statement) || !may_suspend_access(command));
             let (cause, queue) = suspensions
                 .attempts()
-                .any_cause()
+                .any_cause(adds_authority(&statement))
                 .zip(queues.first())
                 .filter(|_| may_grant)?;
             Some(format!("{cause}, {queue} still has messages"))

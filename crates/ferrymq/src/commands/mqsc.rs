@@ -22,7 +22,7 @@ use crate::commands::sugar::succeeded;
 use crate::failure::Failure;
 use crate::input;
 use crate::invocation::{Connected, Invocation, Retry};
-use crate::text_input::{read_text, script_lines};
+use crate::text_input::{read_text, script_lines, stdin_is_file};
 use leftovers::LeftoverGuard;
 
 /// The name of the queue manager in the report if nobody said it.
@@ -79,6 +79,11 @@ impl Lines {
             Self::Stdin(lines) => lines,
         };
         let mut some = Vec::from_iter(lines.recv().await.transpose()?);
+        // Unlike a pipe, a redirected file has no writer to wait for.
+        let is_file = stdin_is_file();
+        while is_file && let Some(line) = lines.recv().await {
+            some.push(line?);
+        }
         let mut bytes = some.first().map_or(0, String::len);
         // The writer may be waiting for an answer.
         while some.len() < LINES_AHEAD_MAX

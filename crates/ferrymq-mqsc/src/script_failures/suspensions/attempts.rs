@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use ferrymq_objects::{AuthorityObject, DefinitionKey, ObjectClass, QueueManager, Usage};
+use ferrymq_objects::{
+    AttributeValue, AuthorityObject, DefinitionKey, ObjectClass, QueueManager, Usage,
+};
 use ferrymq_types::{ChannelName, QueueName, ReasonCode, mqrccf};
 
 use crate::admission::serves_applications;
@@ -35,32 +37,65 @@ struct Attempt {
 enum Outcome {
     /// The channel is stopped, on this queue manager only.
     StoppedHere,
+    /// The channel was stopped, and then deleted.
+    Deleted,
+    /// Applications or a trigger can start the channel.
+    Inactive,
     NotFound,
     NoEffect,
 }
 
 impl Attempts {
     pub(super) fn note(&mut self, command: &str, reason: ReasonCode) {
-        self.all.extend(Attempt::of(command, reason));
+        if let Some(new) = Attempt::of(command, reason) {
+            let is_stopped =
+                |it: &Attempt| it.object == new.object && it.outcome == Outcome::StoppedHere;
+            if reason != ReasonCode::NONE && self.all.iter().any(is_stopped) {
+                return;
+            }
+            self.all
+                .retain(|it| it.object != new.object || new.outcome != Outcome::StoppedHere);
+            self.all.push(new);
+        }
     }
 
-    /// A deleted object needs no suspension. After a `START`, the script no longer relies on that channel's `STOP`.
-    pub(in crate::script_failures) fn note_success(&mut self, statement: &Statement) {
+    /// Returns whether the command undoes a `STOP`, by defining its channel again.
+    pub(in crate::script_failures) fn note_success(&mut self, statement: &Statement) -> bool {
         if let Statement::StartChannel { name, .. } = statement {
+            // The script no longer relies on its STOP.
             let channel = Some(channel_key(name));
             self.all
-                .retain(|it| it.object != channel || it.outcome != Outcome::StoppedHere);
-        } else if let Statement::StopChannel {
-            status: StopStatus::Stopped,
-            ..
-        }
-        | Statement::StopListener { .. } = statement
-        {
+                .retain(|it| it.object != channel || it.has_failed());
+        } else if let Statement::StopChannel { .. } | Statement::StopListener { .. } = statement {
             self.note(&statement.to_string(), ReasonCode::NONE);
         } else if let Statement::Delete { kind, name, .. } = statement {
             let object = Some(DefinitionKey::object(kind.class(), name));
-            self.all.retain(|it| it.object != object);
+            self.all
+                .retain(|it| it.object != object || !it.has_failed());
+            for it in self.all.iter_mut().filter(|it| it.object == object) {
+                it.outcome = Outcome::Deleted;
+            }
+        } else if let Statement::Define { kind, name, .. } = statement
+            && let object = Some(DefinitionKey::object(kind.class(), name))
+            && let Some(it) = self
+                .all
+                .iter_mut()
+                .find(|it| it.object == object && it.outcome == Outcome::Deleted)
+        {
+            it.outcome = Outcome::Inactive;
+            return true;
         }
+        false
+    }
+
+    /// Whether one is ineffective, or will be once its channel is `redefined`.
+    pub(super) fn may_be_ineffective(&self, redefined: &BTreeSet<DefinitionKey>) -> bool {
+        self.ineffective().next().is_some()
+            || self
+                .all
+                .iter()
+                .flat_map(|it| &it.object)
+                .any(|it| redefined.contains(it))
     }
 
     pub(super) const fn is_empty(&self) -> bool {
@@ -82,18 +117,20 @@ impl Attempts {
     pub(in crate::script_failures) fn has_failure_since(&self, earlier: &Self) -> bool {
         self.all
             .iter()
-            .any(|it| it.outcome != Outcome::StoppedHere && !earlier.all.contains(it))
+            .any(|it| it.has_failed() && !earlier.all.contains(it))
     }
 
-    /// Describes an ineffective one that may have been meant for `queue`, by the definitions `before` the script.
+    /// Describes an ineffective one that may have been meant for `queue`, by the definitions `before` the script and in its current `state`.
     pub(in crate::script_failures) fn cause(
         &self,
-        before: &QueueManager,
+        [before, state]: [&QueueManager; 2],
         queue: &QueueName,
         location: Remainder,
     ) -> Option<String> {
+        let is_triggered = state.queues.get(queue).and_then(|it| it.setting("TRIGGER"))
+            == Some(AttributeValue::Flag(true));
         let stops_sender = |it: &&Attempt| {
-            it.outcome == Outcome::StoppedHere
+            !(it.has_failed() || (it.outcome == Outcome::Inactive && is_triggered))
                 && it.channel().and_then(|it| sent_queue(before, &it)).as_ref() == Some(queue)
         };
         let found = match self.all.iter().find(stops_sender) {
@@ -104,24 +141,25 @@ impl Attempts {
         found.map(Attempt::describe)
     }
 
-    /// As [`Self::cause`], for any queue.
-    pub(in crate::script_failures) fn any_cause(&self) -> Option<String> {
-        self.ineffective().next().map(Attempt::describe)
+    /// As [`Self::cause`], for any queue. Many scripts recreate unchanged channels, so an inactive one counts only for a command that `adds_authority`.
+    pub(in crate::script_failures) fn any_cause(&self, adds_authority: bool) -> Option<String> {
+        self.ineffective()
+            .find(|it| adds_authority || it.outcome != Outcome::Inactive)
+            .map(Attempt::describe)
     }
 
     fn ineffective(&self) -> impl Iterator<Item = &Attempt> {
-        self.all
-            .iter()
-            .filter(|it| self.is_uniform || it.outcome != Outcome::StoppedHere)
+        self.all.iter().filter(|it| {
+            it.outcome != Outcome::Deleted
+                && (self.is_uniform || it.outcome != Outcome::StoppedHere)
+        })
     }
 }
 
 impl Attempt {
-    /// `None` for other commands, and for the usual answers to a repeated script.
+    /// `None` for other commands, and for a record that is already as wanted.
     fn of(command: &str, reason: ReasonCode) -> Option<Self> {
-        if [mqrccf::CHANNEL_NOT_ACTIVE, mqrccf::CHLAUTH_ALREADY_EXISTS].contains(&reason)
-            || !may_suspend_access(command)
-        {
+        if reason == mqrccf::CHLAUTH_ALREADY_EXISTS || !may_suspend_access(command) {
             return None;
         }
         let statement = parse(command).ok();
@@ -133,8 +171,18 @@ impl Attempt {
         let is_found = object_stays(reason)
             || (reason == mqrccf::OBJECT_WRONG_TYPE
                 && !matches!(statement, Some(Statement::Delete { .. })));
+        let stops = matches!(
+            statement,
+            Some(Statement::StopChannel {
+                status: StopStatus::Stopped,
+                ..
+            })
+        );
         let outcome = match &object {
-            Some(_) if reason == ReasonCode::NONE => Outcome::StoppedHere,
+            Some(_) if reason == ReasonCode::NONE && stops => Outcome::StoppedHere,
+            Some(_) if [ReasonCode::NONE, mqrccf::CHANNEL_NOT_ACTIVE].contains(&reason) => {
+                Outcome::Inactive
+            }
             // STOP LISTENER only warns.
             None => Outcome::NoEffect,
             Some(_) if is_found => Outcome::NoEffect,
@@ -159,6 +207,8 @@ impl Attempt {
     fn describe(&self) -> String {
         let result = if self.outcome == Outcome::StoppedHere {
             "covers only one member of the uniform cluster"
+        } else if self.outcome == Outcome::Inactive {
+            "does not keep the channel stopped (it must cover all connections, set STATUS(STOPPED), and not be followed by DELETE and DEFINE)"
         } else {
             "does not suspend access"
         };
@@ -172,21 +222,25 @@ impl Attempt {
         ChannelName::new(name).ok()
     }
 
+    const fn has_failed(&self) -> bool {
+        matches!(self.outcome, Outcome::NotFound | Outcome::NoEffect)
+    }
+
     fn concerns(&self, objects: &QueueManager, queue: &QueueName) -> bool {
-        let has_failed = self.outcome != Outcome::StoppedHere;
+        let is_open_here = self.outcome != Outcome::StoppedHere;
         if let Some(channel) = self
             .channel()
             .filter(|it| objects.channels.contains_key(it))
         {
             return if serves_applications(objects, &channel) {
                 usage(objects, queue) != Some(Usage::Transmission)
-                    && (has_failed
+                    && (is_open_here
                         || objects
                             .queues
                             .get(queue)
                             .is_none_or(|it| it.base().is_shared()))
             } else {
-                has_failed && sent_queue(objects, &channel).as_ref() == Some(queue)
+                is_open_here && sent_queue(objects, &channel).as_ref() == Some(queue)
             };
         }
         let reaches = |name: &QueueName| {
@@ -204,7 +258,7 @@ impl Attempt {
                     (profile.covers(it.as_str()) || profile.covers(it.mq_name())) && reaches(it)
                 })
             }
-            Some(_) | None => has_failed,
+            Some(_) | None => self.has_failed(),
         }
     }
 }
@@ -231,7 +285,7 @@ pub fn may_suspend_access(command: &str) -> bool {
                         && keyword.starts_with('G'))
             })
     };
-    if is_like(verb, &["STOP"]) {
+    if verb.starts_with("STOP") || is_like(verb, &["STOP"]) {
         !["CONN", "SERVICE", "TRACE"].contains(&noun.as_str())
     } else if verb == "ALT" || is_like(verb, &["ALTER"]) {
         inhibits() || has(&["NOTRIGGER"])

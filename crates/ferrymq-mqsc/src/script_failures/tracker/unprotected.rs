@@ -65,7 +65,8 @@ impl Unprotected {
         [previous, state]: [&QueueManager; 2],
         statement: &Statement,
     ) -> Option<String> {
-        self.attempts.note_success(statement);
+        let mut attempts = self.attempts.clone();
+        let undoes_stop = attempts.note_success(statement);
         let (mut source, mut targets) = (None, BTreeSet::new());
         if let Statement::MoveQueue { from, to, .. } = statement
             && self.filled.contains_key(from)
@@ -94,9 +95,8 @@ impl Unprotected {
                 emptied = Some(queue.clone()).filter(|_| it.intent != Intent::Keep);
                 continue;
             }
-            let Some(cause) = self
-                .attempts
-                .cause(tracker.before, queue, *location)
+            let Some(cause) = attempts
+                .cause([tracker.before, state], queue, *location)
                 .filter(|_| !is_get_disabled(state, queue))
             else {
                 continue;
@@ -104,7 +104,7 @@ impl Unprotected {
             let access = &mut tracker.access;
             let effect = match source.filter(|_| targets.contains(queue)) {
                 Some(source) => access.new_reader_after_move(state, [source, queue], it.targets()),
-                None if is_get_disabled(previous, queue) => {
+                None if undoes_stop || is_get_disabled(previous, queue) => {
                     it.access_since_start(access, [tracker.before, state], queue)
                 }
                 None => it.new_access(access, position, [previous, state], queue),
@@ -117,6 +117,7 @@ impl Unprotected {
         }
         self.filled.retain(|it, _| Some(it) != emptied.as_ref());
         self.filled.extend(added);
+        self.attempts = attempts;
         None
     }
 }

@@ -300,7 +300,7 @@ fn regression_no_later_run_releases_leftovers_to_a_new_partner() {
         ("OUT", "ALTER CHANNEL(OUT) CHLTYPE(SDR) SSLPEER('CN=b')"),
         (
             "OUT",
-            "DELETE CHANNEL(OUT);DEFINE CHANNEL(OUT) CHLTYPE(SDR) CONNAME('b') XMITQ(X)",
+            "ALTER QL(X) NOTRIGGER;DELETE CHANNEL(OUT);DEFINE CHANNEL(OUT) CHLTYPE(SDR) CONNAME('b') XMITQ(X)",
         ),
         (
             "NEW",

@@ -11,6 +11,10 @@ STOP CHANNEL(TYPO)
 STOP LISTENER(L)
 stop chanel(a)
 STPO CHANNEL(A)
+STOPCHANNEL(A)
+STOP CHANNEL(A) STATUS(INACTIVE)
+STOP CHANNEL(A);DELETE CHANNEL(A);DEFINE CHANNEL(A) CHLTYPE(SVRCONN)
+ALTER QL(PAY.EU) GET=DISABLED
 ALTER QL(TYPO) GET(DISABLED)
 ALTER QL(PAY.EU) GET(DISABLD)
 ALTER QL(PAY.EU) GETT(DISABLED)
@@ -104,6 +108,10 @@ fn a_suspension_matters_only_for_the_messages_that_it_was_to_protect() {
         "U STOP CHANNEL(A);DELETE CHANNEL(A);+$;CLEAR QL($)",
         "!SET AUTHREC PROFILE(OWN) # AUTHRMV(GET);+$;CLEAR QL($)",
         "DEFINE QALIAS(IN) TARGET($) REPLACE;ALTER QL(IN) GET(DISABLED);-+IN;CLEAR QL($)",
+        "STOP CHANNEL(A);-DELETE CHANNEL(A);+$;-DEFINE CHANNEL(A) CHLTYPE(SVRCONN);CLEAR QL($);START CHANNEL(A)",
+        "STOP CHANNEL(A);DELETE CHANNEL(A);+$;CLEAR QL($);DEFINE CHANNEL(A) CHLTYPE(SVRCONN)",
+        "STOP CHANNEL(A) STATUS(INACTIVE);STOP CHANNEL(A);+$;CLEAR QL($)",
+        "STOP CHANNEL(A);!STOP CHANNEL(A);+$;CLEAR QL($)",
         "!DELETE CHANNEL(A);-+$;CLEAR QL($)",
     ] {
         check(&case.replace('$', "PAY.EU"), "PAY.EU");
@@ -161,4 +169,20 @@ fn regression_stopping_a_shared_sender_does_not_protect_the_messages_of_other_me
         ..Node::new(&base())
     };
     assert_eq!(run_on(&mut node, &[], script, Guard::Running).withheld, [1]);
+}
+
+#[test]
+fn regression_a_trigger_does_not_start_a_recreated_sender_for_a_new_partner() {
+    for (trigger, partner, mark) in [
+        ("TRIGGER", "b", "-"),
+        ("TRIGGER", "a", ""),
+        ("NOTRIGGER", "b", ""),
+    ] {
+        let define = format!("DEFINE CHANNEL(OUT) CHLTYPE(SDR) CONNAME('{partner}') XMITQ(X)");
+        let recreate = format!("STOP CHANNEL(OUT);{mark}DELETE CHANNEL(OUT);{mark}{define}");
+        check(
+            &format!("ALTER QL(X) {trigger};{recreate};CLEAR QL(X);START CHANNEL(OUT)"),
+            "X",
+        );
+    }
 }

@@ -182,6 +182,11 @@ async fn with_messages(holders: &[usize]) -> Rig {
     rig
 }
 
+async fn request(rig: &Rig, script: &[String]) -> Vec<ferrymq_mqsc::Answer> {
+    let local = member(rig, 0);
+    Box::pin(run_all(rig.server(), &local, script, "test", None, None)).await
+}
+
 fn is_granted(rig: &Rig) -> bool {
     exported(rig)
         .iter()
@@ -208,15 +213,7 @@ async fn regression_what_a_move_leaves_behind_gets_no_new_reader() {
             let rig = with_messages(&holders).await;
             if is_request {
                 let script = script.map(str::to_owned);
-                let answers = Box::pin(run_all(
-                    rig.server(),
-                    &member(&rig, 0),
-                    &script,
-                    "test",
-                    None,
-                    None,
-                ))
-                .await;
+                let answers = request(&rig, &script).await;
                 assert_eq!(answers[2].is_done(), grants);
             } else {
                 // The second start continues the MOVE.
@@ -301,15 +298,7 @@ async fn regression_a_request_does_not_open_a_queue_that_it_could_not_delete() {
     for (holders, grants) in [(vec![], true), (vec![0], false), (vec![1], false)] {
         let rig = with_messages(&holders).await;
         let script = ["DELETE QLOCAL(A)", "DEFINE QLOCAL(A)", GRANT].map(str::to_owned);
-        Box::pin(run_all(
-            rig.server(),
-            &member(&rig, 0),
-            &script,
-            "test",
-            None,
-            None,
-        ))
-        .await;
+        request(&rig, &script).await;
         assert_eq!(is_granted(&rig), grants, "{holders:?}");
         rig.stop().await;
     }
@@ -318,7 +307,15 @@ async fn regression_a_request_does_not_open_a_queue_that_it_could_not_delete() {
 #[tokio::test]
 async fn regression_an_early_grant_is_cancelled_if_messages_are_sure_to_stay() {
     let (rig, clear) = (with_messages(&[0]).await, "CLEAR QLOCAL(A)");
-    assert_eq!(fill(&rig, 0, "B").await, 0);
+    assert!(refusals(&rig, 1, &[GRANT, clear], false).await[&0].lines[0].contains("other members"));
+    assert!(!is_granted(&rig));
+    // Even a member that is starting gives its messages to the others' applications.
+    assert!(
+        refusals(&rig, 0, &[GRANT, clear], false).await[&0].lines[0].contains("serve meanwhile")
+    );
+    rig.stop().await;
+    let rig = Rig::uniform("DEFINE QLOCAL(A) UNIFORM(NO)\nDEFINE QLOCAL(B)").await;
+    assert_eq!([fill(&rig, 0, "A").await, fill(&rig, 0, "B").await], [0, 0]);
     for failing in [
         "MOVE QLOCAL(A) TOQLOCAL(B)",
         "MOVE QLOCAL(A) TOQLOCAL(NONE)",
@@ -330,7 +327,6 @@ async fn regression_an_early_grant_is_cancelled_if_messages_are_sure_to_stay() {
             "{failing}"
         );
     }
-    assert!(refusals(&rig, 1, &[GRANT, clear], false).await[&0].lines[0].contains("other members"));
     assert!(!is_granted(&rig));
     // A refusal for another queue does not prevent the start.
     assert_eq!(
@@ -370,15 +366,7 @@ async fn regression_a_request_refuses_an_early_grant_after_an_ineffective_suspen
     ] {
         assert_eq!(fill(&rig, 0, "A").await, 0);
         let script = [suspension, GRANT, "CLEAR QLOCAL(A)"].map(str::to_owned);
-        Box::pin(run_all(
-            rig.server(),
-            &member(&rig, 0),
-            &script,
-            "test",
-            None,
-            None,
-        ))
-        .await;
+        request(&rig, &script).await;
         assert_eq!(
             (is_granted(&rig), depth(&rig, 0, "A").await),
             (grants, Some(0)),
