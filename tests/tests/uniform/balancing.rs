@@ -31,8 +31,7 @@ impl Site {
             "DEFINE CHANNEL(APP.SVRCONN) CHLTYPE(SVRCONN) SSLCIPH(ANY_TLS12_OR_HIGHER)",
             "DEFINE QLOCAL(WORK) DEFPSIST(YES)",
             "DEFINE QLOCAL(AHEAD) DEFPSIST(YES)",
-            // A suspended member would hand a reply to another one.
-            "DEFINE QLOCAL(REPLIES) UNIFORM(NO)",
+            "DEFINE QLOCAL(REPLIES)",
             "DEFINE QLOCAL(SINGLE) NOSHARE",
         ] {
             nodes.define(1, command).await;
@@ -286,7 +285,9 @@ async fn an_instance_stays_with_its_reason_until_nothing_ties_it_to_its_member()
     let descriptor = reply.message.as_mut().unwrap().descriptor.as_mut();
     descriptor.unwrap().correlation_id = request_id;
     plain.put(reply).await.unwrap();
-    asker.get(Get::queue("REPLIES")).await.unwrap().unwrap();
+    site.nodes.wait_depth(2, "REPLIES", 1).await;
+    let reply = asker.get(Get::queue("REPLIES").wait(PATIENCE)).await;
+    assert!(reply.unwrap().is_some(), "the reply did not return");
     for application in tied.into_iter().chain(["writer", "asker", "grouper"]) {
         site.wait_for_counts(application, &[0, 1]).await;
     }

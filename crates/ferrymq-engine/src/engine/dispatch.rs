@@ -83,6 +83,8 @@ impl Engine {
                 } else if let Err(reason) = self.check_admission(connection, &put) {
                     Err(reason.into())
                 } else {
+                    self.redistribution
+                        .note_request(&self.catalog, &put.descriptor, step.now);
                     self.put(step, connection, *put, self.put_names)
                 };
                 answer.inspect_err(|why| self.transactions.note_failed_call(connection, unit, why))

@@ -205,6 +205,10 @@ fn status_of(presence: &Presence) -> impl Eq {
     (cluster, draining, full, lacks_space)
 }
 
+const fn accepts_messages(catalog: &Catalog) -> bool {
+    !catalog.is_quiescing() && !catalog.is_draining() && catalog.puts_allowed()
+}
+
 fn can_be_read(queue: &QueueState) -> bool {
     !queue.is_faulted() && queue.definition().is_some_and(|d| d.get == Enabled::Yes)
 }
@@ -245,13 +249,6 @@ impl Redistribution {
         self.announcement.watcher.take_if(|watcher| *watcher == id);
     }
 
-    const fn accepts_messages(&self, catalog: &Catalog) -> bool {
-        !self.is_suspended
-            && !catalog.is_quiescing()
-            && !catalog.is_draining()
-            && catalog.puts_allowed()
-    }
-
     /// Gives the offers their room and their idle consumers. Returns whether it has seen all.
     pub(super) fn grant_offers(
         &mut self,
@@ -260,7 +257,7 @@ impl Redistribution {
         (page, draft): (&mut Page, &mut Draft),
         now: Timestamp,
     ) -> bool {
-        if !self.accepts_messages(catalog) {
+        if !accepts_messages(catalog) {
             return true;
         }
         let grant = |&id: &ObjectId, offer: &mut Offer| {
@@ -306,7 +303,7 @@ impl Redistribution {
         let cluster = self.cluster.clone();
         let presence = cluster.map(|cluster| self.presence(cluster, catalog, queues));
         let mut empty = Draft::default();
-        let draft = if self.accepts_messages(catalog) {
+        let draft = if accepts_messages(catalog) {
             draft
         } else {
             &mut empty

@@ -258,12 +258,12 @@ impl Demand {
         is_complete
     }
 
-    /// Forgets the interests that are over, and passes on those that other members are to know of. Returns whether it has seen all.
+    /// Forgets the interests that are over, and visits the others, with their readiness if other members are to know of it. Returns whether it has seen all.
     pub(super) fn review(
         &mut self,
         (page, review): (&mut Page, &mut DemandReview),
         now: Timestamp,
-        mut announce: impl FnMut(ObjectId, &ConsumerFilter, Readiness),
+        mut visit: impl FnMut(ObjectId, &ConsumerFilter, Option<Readiness>),
     ) -> bool {
         let mut over = Vec::new();
         let mut check = |queue: ObjectId, filter: &ConsumerFilter, interest: &mut Interest| {
@@ -284,11 +284,10 @@ impl Demand {
             let is_young = now.since(interest.since) < PRESENCE_INTERVAL;
             review.is_unsettled |= interest.holders == 0 || interest.polls(now) || is_young;
             // Most requesters have their reply before an announcement is worth it.
-            if let Some(readiness) = interest.announces(now)
-                && (filter.is_any() || !is_young)
-            {
-                announce(queue, filter, readiness);
-            }
+            let announced = interest
+                .announces(now)
+                .filter(|_| filter.is_any() || !is_young);
+            visit(queue, filter, announced);
         };
         let interests = &mut self.interests;
         let is_complete = page.visit_nested(

@@ -6,7 +6,7 @@
 //!   stronger claim than the one by which it keeps messages. So claims move no message twice while the consumers stay the same.
 //! - Between equal claims a message moves only from busy consumers to an idle one, which then takes at least one message.
 //!   A new one may also move once to a slow consumer whose turn it is.
-//! - A suspended member announces no claim and keeps nothing that can move.
+//! - A suspended member has only the claims of its requesters, and passes on all else that can move.
 //! - A queue whose own consumers take every message in time has no scan.
 //! - A recalled message returns to its place. From the first one until the last, its member is sent nothing.
 //! - Nothing here survives a restart.
@@ -18,6 +18,7 @@ mod filters;
 mod pauses;
 mod peers;
 mod prefetch;
+mod replies;
 mod review;
 mod room;
 mod scan;
@@ -29,7 +30,9 @@ use std::time::Duration;
 
 use ferrymq_authority::is_own_queue_name;
 use ferrymq_objects::{DefinitionType, LocalQueue, Usage};
-use ferrymq_types::{ClusterName, CorrelationId, ObjectId, QueueName, Sequence, Timestamp};
+use ferrymq_types::{
+    ClusterName, CorrelationId, MessageDescriptor, ObjectId, QueueName, Sequence, Timestamp,
+};
 
 use crate::api::{ConnectionId, ConsumerFilter, MoveCounts, REMOVED_QUEUE, Readiness, RequestId};
 use crate::bodies::Bodies;
@@ -45,6 +48,7 @@ use announcement::Announcement;
 use demand::Demand;
 use pauses::Pauses;
 use peers::Peers;
+use replies::ReplyQueues;
 use review::{Former, Review};
 use scan::Scans;
 use sharing::Sharing;
@@ -60,6 +64,7 @@ pub(crate) struct Redistribution {
     cluster: Option<ClusterName>,
     is_suspended: bool,
     demand: Demand,
+    reply_queues: ReplyQueues,
     announcement: Announcement,
     peers: Peers,
     pauses: Pauses,
@@ -201,6 +206,21 @@ impl Redistribution {
         }
     }
 
+    /// An application puts a message, which may be a request.
+    pub(crate) fn note_request(
+        &mut self,
+        catalog: &Catalog,
+        message: &MessageDescriptor,
+        now: Timestamp,
+    ) {
+        if self.is_member()
+            && self.reply_queues.note_put(catalog, message, now)
+            && self.is_suspended
+        {
+            self.review_soon(now);
+        }
+    }
+
     /// A get begins.
     pub(crate) fn note_get(&mut self, get: &PendingGet, now: Timestamp) {
         if self.is_member() {
@@ -275,10 +295,9 @@ impl Redistribution {
 
     /// The claim by which this member keeps a message.
     pub(crate) fn claim_here(&self, queue: ObjectId, wish: &Wish<'_>) -> Option<Claim> {
-        if self.is_suspended {
-            return None;
-        }
-        self.demand.claim(queue, &wish.message)
+        self.demand
+            .claim(queue, &wish.message)
+            .filter(|it| !self.is_suspended || self.reply_queues.is_requester(queue, it.by_id))
     }
 
     /// Messages that a scan judges in one turn: fewer beside many selectors that no index can rule out.
@@ -293,15 +312,18 @@ impl Redistribution {
     }
 
     /// The member to which a message moves, if one has a stronger claim than `here`.
+    ///
+    /// A suspended member also moves an unclaimed one, if it `is_last` of those that move together.
     pub(crate) fn choose(
         &mut self,
         queues: &Queues,
         queue: &QueueName,
         wish: &Wish<'_>,
         here: Option<Claim>,
+        is_last: bool,
     ) -> Choice {
-        self.peers
-            .choose(queues, queue, wish, here, self.is_suspended)
+        let must_leave = self.is_suspended && here.is_none() && is_last;
+        self.peers.choose(queues, queue, wish, here, must_leave)
     }
 
     /// Whether another member asks for messages of `queue` by this group id.

@@ -190,7 +190,7 @@ impl Peers {
         let offers = self.offers.get(queue).into_iter().flatten();
         offers.filter_map(|(name, credit)| {
             let member = self.members.get(name)?;
-            (member.is_reachable && !member.is_suspended && credit.revision == member.revision)
+            (member.is_reachable && credit.revision == member.revision)
                 .then_some((name, member, &**credit))
         })
     }
@@ -213,7 +213,7 @@ impl Peers {
             .sum()
     }
 
-    /// Chooses among the members with the strongest claim, if that is stronger than `here`. With `must_leave` any member will do.
+    /// Chooses among the members with the strongest claim, if that is stronger than `here`. With `must_leave` any member that is not suspended will do.
     pub(super) fn choose(
         &mut self,
         queues: &Queues,
@@ -228,7 +228,8 @@ impl Peers {
                 .wanting(wish)
                 .map(|(filter, readiness)| Claim::of(filter, *readiness))
                 .max();
-            if (claim <= here && !must_leave) || wish.length > member.length_max {
+            let is_wanted = claim > here || (must_leave && !member.is_suspended);
+            if !is_wanted || wish.length > member.length_max {
                 return None;
             }
             let depth = queues.get(member.transmission_queue)?.in_flight();

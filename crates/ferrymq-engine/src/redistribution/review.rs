@@ -31,6 +31,8 @@ const PAGE_PAUSE: Duration = Duration::from_millis(1);
 pub(super) struct Review {
     demand: DemandReview,
     knows_demand: bool,
+    /// This member is suspended, and has claims that end when requests expire.
+    serves_replies: bool,
     scans: ScanReview,
     sharing: SharingReview,
     draft: Draft,
@@ -90,6 +92,7 @@ impl Redistribution {
             if queues.get(queue).is_none() {
                 self.counts.remove(&queue);
                 self.pauses.forget(queue);
+                self.reply_queues.forget(queue);
             }
             self.aim(catalog, queues, queue, Cause::Anything);
         }
@@ -179,7 +182,7 @@ impl Redistribution {
         {
             review.knows_demand = true;
             review.scans = self.review_peers(catalog, queues, routes, now);
-            let drained = self.peers.draining();
+            let drained = self.peers.draining().filter(|_| !self.is_suspended);
             review
                 .draft
                 .complete(drained.filter_map(|name| catalog.local(name).ok()));
@@ -202,6 +205,7 @@ impl Redistribution {
             if self.announce(catalog, queues, &mut review.draft, step)
                 || review.sharing.is_unsettled()
                 || review.demand.is_unsettled()
+                || review.serves_replies
                 || self.peers.is_busy()
                 || self.scans.need_review()
                 || !self.rests.is_empty()
@@ -232,11 +236,22 @@ impl Redistribution {
         now: Timestamp,
     ) -> bool {
         let progress = (page, &mut review.demand);
+        let mut expired = Vec::new();
         let is_complete = self.demand.review(progress, now, |id, filter, readiness| {
-            if let Some(queue) = queues.get(id) {
+            if self.is_suspended {
+                expired.extend(self.reply_queues.expire(id, now).then_some(id));
+                review.serves_replies |= self.reply_queues.contains(id);
+                if !self.reply_queues.is_requester(id, filter.has_ids()) {
+                    return;
+                }
+            }
+            if let Some((queue, readiness)) = queues.get(id).zip(readiness) {
                 review.draft.add(catalog, queue, filter, readiness);
             }
         });
+        for queue in expired {
+            self.aim(catalog, queues, queue, Cause::WeakerClaim);
+        }
         for (queue, weaker) in review.demand.take_changed() {
             if !self.demand.reads(queue) {
                 self.sharing.forget(queue);

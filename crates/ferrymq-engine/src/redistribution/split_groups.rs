@@ -48,7 +48,7 @@ impl SplitGroups {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Split {
     No,
-    /// The part's get is not committed.
+    /// The part's get is not committed, or its consumer stays on this suspended member for the rest.
     Undecided,
     Yes,
 }
@@ -90,6 +90,7 @@ impl Redistribution {
         match self.split_groups.latest.get(&(queue.id(), member.group)) {
             Some(Event::Got(got)) => match queue.entry(*got) {
                 Some(entry) if entry.state != State::Available => Split::Undecided,
+                None if self.is_suspended && self.demand.reads(queue.id()) => Split::Undecided,
                 // A beginning that is newer than that message has reused the group id.
                 None if first < *got => Split::Yes,
                 _ if member.number > 1 => Split::Yes,

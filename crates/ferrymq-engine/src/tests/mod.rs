@@ -26,6 +26,7 @@ mod cluster_topics;
 mod consuming;
 mod context;
 mod definitions;
+mod drain;
 mod durability;
 mod dynamic;
 mod events;

@@ -212,9 +212,13 @@ impl RedistributeHandler<'_> {
             if here.is_some() {
                 round.scan.note_kept();
             }
-            let choice = self
-                .redistribution
-                .choose(self.queues, queue.name(), &wish, here);
+            let choice = self.redistribution.choose(
+                self.queues,
+                queue.name(),
+                &wish,
+                here,
+                later.len() == 0,
+            );
             let is_unwanted = here.is_none() && matches!(choice, Choice::Stay);
             let Some(((_, entry), row)) = later.next().filter(|_| is_unwanted) else {
                 break choice;
