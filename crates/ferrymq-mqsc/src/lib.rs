@@ -104,9 +104,9 @@ pub use routes::{is_local, moves_to};
 pub use runtime_display::listener_port;
 pub use script::{COMMAND_LENGTH_MAX, FedLine, LINE_LENGTH_MAX, Place, ScriptError, ScriptReader};
 pub use script_failures::{
-    EarlyGrant, Remainder, RunningScript, ScriptFailures, Suspensions, UncheckedScript,
-    channels_to_hold, early_grants, ineffective_suspension, may_be_move, may_suspend_access,
-    queue_to_empty, resumes_access, sets_partner,
+    EarlyGrant, Remainder, RunOrder, RunningScript, ScriptFailures, Suspensions, UncheckedScript,
+    early_grants, ineffective_suspension, may_be_move, may_suspend_access, queue_to_empty,
+    resumes_access, sets_partner, treated_as_stopped,
 };
 pub use script_guard::{ScriptGuard, emptied_queue, is_interruption, purged_queue, runs_alone};
 pub use secrets::without_secrets;

@@ -490,6 +490,11 @@ impl Report {
         self.lines.push(format!("{number:>6} : {}", clean(&line)));
     }
 
+    /// A line that is neither input nor an answer.
+    pub fn remark(&mut self, text: &str) {
+        self.lines.push(clean(text));
+    }
+
     /// The answer to a command, which counts now. `END` has none.
     pub fn answer(&mut self, answer: &Answer) {
         self.lines(&answer.lines, answer.syntax_error, !answer.is_done());

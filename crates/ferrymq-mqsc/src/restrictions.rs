@@ -203,20 +203,8 @@ impl Restrictions {
         let replaced = replaced_values(objects, &given);
         let changes = is_set_twice || is_misspelt(command) || !replaced.is_empty();
         match (verb, parse(command)) {
-            (
-                _,
-                Ok(Statement::SetChannelRule {
-                    profile,
-                    rule_type,
-                    attributes,
-                    ..
-                }),
-            ) if reason == mqrccf::CHLAUTH_ALREADY_EXISTS => {
-                let blocks = |it: &ChannelRule| it.user_source == UserSource::NoAccess && !it.warn;
-                let mut stored = objects.channel_rules.get(&profile).into_iter().flatten();
-                ChannelRule::from_command(&profile, rule_type, &attributes).is_ok_and(|given| {
-                    blocks(&given) && stored.any(|it| it.is_same(&given) && !blocks(it))
-                })
+            (_, Ok(statement)) if reason == mqrccf::CHLAUTH_ALREADY_EXISTS => {
+                lacks_block(objects, &statement)
             }
             // A grant on the alias would reach whatever has its name now.
             (
@@ -589,4 +577,21 @@ mod tests {
             );
         }
     }
+}
+
+/// Whether a command sets a CHLAUTH record that blocks, while the stored record for the same callers admits them.
+pub(crate) fn lacks_block(objects: &QueueManager, statement: &Statement) -> bool {
+    let Statement::SetChannelRule {
+        profile,
+        rule_type,
+        attributes,
+        ..
+    } = statement
+    else {
+        return false;
+    };
+    let blocks = |it: &ChannelRule| it.user_source == UserSource::NoAccess && !it.warn;
+    let mut stored = objects.channel_rules.get(profile).into_iter().flatten();
+    ChannelRule::from_command(profile, *rule_type, attributes)
+        .is_ok_and(|given| blocks(&given) && stored.any(|it| it.is_same(&given) && !blocks(it)))
 }

@@ -6,6 +6,7 @@ mod early_grants;
 mod emptying;
 mod leftovers;
 mod repeats;
+mod run_order;
 mod running_script;
 mod spelling;
 mod suspensions;
@@ -25,13 +26,15 @@ use ferrymq_types::{ChannelName, QueueName, ReasonCode, mqrccf};
 use crate::admission::serves_applications;
 use crate::interim_access::reads;
 use crate::restrictions::object_stays;
+use crate::routes::sent_queue;
 use crate::script_guard::not_run;
 use crate::{Answer, InterimAccess, Rehearsal, Restrictions, Statement, parse};
 pub use early_grants::{EarlyGrant, early_grants, resumes_access};
 pub use emptying::{may_be_move, queue_to_empty};
 pub use leftovers::Remainder;
 pub use repeats::sets_partner;
-pub use running_script::{RunningScript, channels_to_hold};
+pub use run_order::RunOrder;
+pub use running_script::{RunningScript, treated_as_stopped};
 pub use suspensions::{Suspensions, ineffective_suspension, may_suspend_access};
 use trial::Trial;
 pub use unchecked_script::UncheckedScript;
@@ -409,15 +412,29 @@ impl ScriptFailures {
             not_run.filter_map(|(_, it)| it.key()),
             [before, last, intended],
         ));
+        let refused = self
+            .restrictions
+            .actions()
+            .iter()
+            .filter(|(it, _)| self.withheld.contains_key(it));
+        let refused = BTreeSet::from_iter(refused.filter_map(|(_, it)| it.key()));
         for (position, statement) in script {
-            if let Statement::StartChannel { name, .. } = statement
-                && self.stopped.contains(name)
-                && access.is_unrestricted(last, name)
+            let Statement::StartChannel { name, .. } = statement else {
+                continue;
+            };
+            // A sender that was to get another queue must still serve its old one.
+            let cause = if sent_queue(last, name)
+                .is_some_and(|it| sent_queue(intended, name) == Some(it))
+                && refused.contains(&DefinitionKey::object(ObjectClass::Channel, name.as_str()))
             {
-                found.insert(
-                    *position,
-                    format!("channel {name} would run before access is restricted"),
-                );
+                "would start with its old definition"
+            } else if self.stopped.contains(name) {
+                "would run before access is restricted"
+            } else {
+                continue;
+            };
+            if access.is_unrestricted(last, name) {
+                found.insert(*position, format!("channel {name} {cause}"));
             }
         }
         found

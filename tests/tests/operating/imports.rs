@@ -520,3 +520,35 @@ fn regression_stopping_a_channel_on_one_uniform_member_allows_no_early_grant() {
     "#;
     assert!(shell::run(&Home::new(), script).ends_with("\n1\n"));
 }
+
+#[test]
+fn regression_a_recreated_sender_sends_only_the_messages_that_follow_its_clear() {
+    let script = r#"
+        ferrymq init c --nodes 2 --port $port; . c/admin.env
+        elect_after 2s c
+        for n in 1 2; do ferrymq serve --config c/node$n/ferrymq.toml >$n.log 2>&1 & done
+        eventually 'grep FMQ9043I 1.log && grep FMQ9043I 2.log'
+        tls="SSLCIPH(ANY_TLS12_OR_HIGHER) SSLPEER('OU=Nodes,O=FerryMQ')"
+        sender() { echo "DEFINE CHANNEL($name) CHLTYPE(SDR) CONNAME('127.0.0.1($1)') XMITQ($name) $tls"; }
+        FILE() { ferrymq mqsc -f script -o json >out; grep -oE 'AMQ80[0-9]+I' out | xargs | grep 'AMQ8015I AMQ8014I AMQ8022I'; }
+        IMPORT() { ferrymq config import --from ibm script; }
+        PIPE() { { head -2 script; eventually 'grep AMQ8015I piped' >&2; tail -3 script | paste -sd';'; } | ferrymq mqsc >piped; }
+        for name in FILE IMPORT PIPE; do
+            ferrymq mqsc QM2 -e "DEFINE QLOCAL($name); DEFINE CHANNEL($name) CHLTYPE(RCVR) MCAUSER('ferrymq-mca') $tls"
+            ferrymq mqsc -e "DEFINE QLOCAL($name) USAGE(XMITQ) TRIGGER INITQ(SYSTEM.CHANNEL.INITQ); $(sender $port)" \
+                -e "DEFINE QREMOTE(TO.$name) RNAME($name) RQMNAME(QM2) XMITQ($name); STOP CHANNEL($name)"
+            ferrymq put TO.$name old
+            printf '%s\n' "STOP CHANNEL($name)" "DELETE CHANNEL($name)" "$(sender $((port + 1)))" "CLEAR QLOCAL($name)" "START CHANNEL($name)" >script
+            $name
+            ferrymq put TO.$name new
+            [ "$(ferrymq get $name -m QM2 --wait 90s)" = new ]
+        done
+        # A later success on the same line does not hide a failure.
+        ferrymq mqsc -q -e 'CLEAR QLOCAL(NONE); PING QMGR' | grep AMQ8147E
+        cat piped
+    "#;
+    assert_has(
+        &shell::run(&Home::new(), script),
+        "Postponed command: DEFINE CHANNEL(PIPE)",
+    );
+}

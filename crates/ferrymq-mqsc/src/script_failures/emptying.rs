@@ -90,6 +90,32 @@ mod tests {
     use super::*;
 
     #[test]
+    fn regression_a_mistyped_command_keeps_every_character_of_its_name() {
+        let names =
+            Vec::from_iter((' '..='~').filter_map(|it| QueueName::new(&format!("A{it}B")).ok()));
+        assert_eq!(names.len(), 68);
+        for name in names {
+            for form in [
+                "CLAER QL('#')",
+                "MV QL('#') TOQLOCAL(C)",
+                "CLEAR QL('#)",
+                "CLEAR QL:'#'",
+                "MOVE QL:# TOQLOCAL:C",
+                "CLAER QL(#)",
+                "CLEAR QLOCAL #",
+            ] {
+                let command = form.replace('#', name.as_str());
+                let meant = if form.contains('\'') {
+                    name.to_string()
+                } else {
+                    name.as_str().to_uppercase()
+                };
+                assert_eq!(queue_to_empty(&command), meant.parse().ok(), "{command}");
+            }
+        }
+    }
+
+    #[test]
     fn regression_a_mistyped_command_keeps_its_queue_and_method() {
         assert_eq!(emptying("DELETE QL(A) NOPURG").unwrap().1, Method::Delete);
         for (command, method) in [
@@ -111,6 +137,8 @@ mod tests {
         for command in [
             "claer ql(a)",
             "CLEAR QLOCAL A",
+            "CLEAR QLOCAL:A",
+            "CLEAR QLOCAL=A",
             "PURGE QUEUE(A)",
             "DROP QLOCAL(A) PURGE",
             "QLOCAL(A) PURGE",

@@ -122,11 +122,11 @@ impl RunningScript {
 ///
 /// Each of the two states comes with its stopped channels. A sender that has not changed may still restart.
 #[must_use]
-pub fn channels_to_hold(
+pub fn treated_as_stopped(
     (early, stopped_early): (&QueueManager, &BTreeSet<ChannelName>),
     (late, stopped_late): (&QueueManager, &BTreeSet<ChannelName>),
 ) -> BTreeSet<ChannelName> {
-    let is_held = |name: &&ChannelName| {
+    let counts = |name: &&ChannelName| {
         let [old, new] = [early, late].map(|it| Some(it.channels.get(*name)?.settings()));
         let has_same_rules = Admission::of(late, name)
             .zip(Admission::of(early, name))
@@ -136,5 +136,5 @@ pub fn channels_to_hold(
                 old != new || !has_same_rules
             })
     };
-    late.channels.keys().filter(is_held).cloned().collect()
+    late.channels.keys().filter(counts).cloned().collect()
 }

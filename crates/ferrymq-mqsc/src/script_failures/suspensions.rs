@@ -4,10 +4,12 @@ mod attempts;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_objects::{DefinitionKey, QueueManager, Usage};
+use ferrymq_objects::{DefinitionKey, ObjectClass, QueueManager, Usage};
 use ferrymq_types::{QueueName, ReasonCode, mqrccf};
 
+use super::emptying::{Method, emptying};
 use super::{Remainder, queue_to_empty};
+use crate::interim_access::inhibitions;
 use crate::routes::usage;
 use crate::{Rehearsal, Statement, parse};
 pub(super) use attempts::Attempts;
@@ -155,12 +157,14 @@ pub fn ineffective_suspension(
     commands.iter().for_each(|it| suspensions.read(it));
     commands.iter().find_map(|command| {
         let objects = state.queue_manager();
-        if queue_to_empty(command).as_ref() == Some(queue)
+        if let Some((_, method)) = emptying(command).filter(|(it, _)| it == queue)
             && !is_get_disabled(objects, queue)
-            && let Some(cause) =
-                suspensions
-                    .attempts()
-                    .cause([before, objects], queue, Remainder::Here)
+            && let Some(cause) = suspensions.attempts().cause(
+                [before, objects],
+                queue,
+                Remainder::Here,
+                method == Method::Delete,
+            )
         {
             return Some(cause);
         }
@@ -178,9 +182,10 @@ pub fn ineffective_suspension(
 
 /// That stops all readers, on every member of a uniform cluster.
 pub(super) fn is_get_disabled(objects: &QueueManager, queue: &QueueName) -> bool {
-    objects
-        .queues
-        .get(queue)
-        .and_then(|it| it.setting("GET"))
-        .is_some_and(|it| it.as_str() == Some("DISABLED"))
+    is_inhibited(objects, queue, "GET")
+}
+
+fn is_inhibited(objects: &QueueManager, queue: &QueueName, keyword: &str) -> bool {
+    let key = DefinitionKey::object(ObjectClass::Queue, queue.as_str());
+    inhibitions(objects, &key, queue).is_some_and(|it| it.contains(keyword))
 }

@@ -63,9 +63,10 @@ impl UncheckedScript {
             let may_grant = statement.action().is_some()
                 && needs_check(&statement, &queues)
                 && (adds_authority(&statement) || !may_suspend_access(command));
-            let (cause, queue) = suspensions
-                .attempts()
-                .any_cause(adds_authority(&statement))
+            let mut attempts = suspensions.attempts();
+            attempts.note_success(&statement);
+            let (cause, queue) = attempts
+                .any_cause(adds_authority(&statement) || adds_route(&statement, &queues))
                 .zip(queues.first())
                 .filter(|_| may_grant)?;
             Some(format!("{cause}, {queue} still has messages"))
@@ -93,6 +94,27 @@ impl UncheckedScript {
 
 fn adds_authority(statement: &Statement) -> bool {
     matches!(statement, Statement::ChangeAuthorities { change: AuthorityChange::Set { add, .. }, .. } if !add.is_empty())
+}
+
+/// Whether a command sets an alias, a sender or a backout queue for one of the `queues`, or an address for a sender whose queue it does not name.
+fn adds_route(statement: &Statement, queues: &BTreeSet<QueueName>) -> bool {
+    let (Statement::Define {
+        name, attributes, ..
+    }
+    | Statement::Alter {
+        name, attributes, ..
+    }) = statement
+    else {
+        return false;
+    };
+    let is_listed = |name: &str| QueueName::new(name).is_ok_and(|it| queues.contains(&it));
+    match attributes.get("TARGET").or_else(|| attributes.get("XMITQ")) {
+        Some(queue) => queue.as_str().is_some_and(is_listed),
+        None => {
+            attributes.get("CONNAME").is_some()
+                || (attributes.get("BOQNAME").is_some() && is_listed(name))
+        }
+    }
 }
 
 /// Whether a command can give the messages on the `leftovers` queues a reader or a route, under some definitions.

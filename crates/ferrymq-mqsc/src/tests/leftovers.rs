@@ -1,6 +1,7 @@
 //! Scripts that fail to empty a queue.
 
 mod early_grants;
+mod run_order;
 mod suspensions;
 
 use std::collections::BTreeSet;

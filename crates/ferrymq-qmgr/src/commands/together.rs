@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ferrymq_mqsc::{
-    Answer, Remainder, RunningScript, ScriptGuard, Statement, Suspensions, without_secrets,
+    Answer, Remainder, RunOrder, RunningScript, ScriptGuard, Statement, Suspensions,
+    without_secrets,
 };
 use ferrymq_objects::{Action, KeptKind, ObjectKind, OperatorMessage};
 use ferrymq_types::{QueueName, ReasonCode};
@@ -26,8 +27,23 @@ struct Definition<'a> {
     action: Action,
 }
 
-/// Runs commands one after the other, as [`run`] runs each, unless a [`ScriptGuard`] refuses it. At most [`ferrymq_metadata::PROPOSED_TOGETHER_MAX`].
+/// Runs at most [`ferrymq_metadata::PROPOSED_TOGETHER_MAX`] commands in their [`RunOrder`]. The answers are in the given order.
 pub(crate) async fn run_all(
+    server: &Arc<CommandServer>,
+    local: &LocalQueueManager,
+    commands: &[String],
+    who: &str,
+    asker: Option<&Asker>,
+    seen: Option<u64>,
+) -> Vec<Answer> {
+    let ordered = RunOrder::default().arrange(commands.to_vec(), String::as_str);
+    let (positions, commands): (Vec<_>, Vec<_>) = ordered.into_iter().unzip();
+    let answers = Box::pin(run_in_turn(server, local, &commands, who, asker, seen)).await;
+    RunOrder::as_written(positions, answers)
+}
+
+/// Runs commands one after the other, as [`run`] runs each, unless a [`ScriptGuard`] refuses it.
+async fn run_in_turn(
     server: &Arc<CommandServer>,
     local: &LocalQueueManager,
     commands: &[String],

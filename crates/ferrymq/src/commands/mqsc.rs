@@ -2,6 +2,7 @@
 
 mod editor;
 mod leftovers;
+mod postponed;
 mod shell;
 
 use std::collections::VecDeque;
@@ -24,6 +25,7 @@ use crate::input;
 use crate::invocation::{Connected, Invocation, Retry};
 use crate::text_input::{read_text, script_lines, stdin_is_file};
 use leftovers::LeftoverGuard;
+use postponed::Postponed;
 
 /// The name of the queue manager in the report if nobody said it.
 const UNNAMED: &str = "(default)";
@@ -194,9 +196,13 @@ async fn whole(
     if only_failures {
         script.report.take();
     }
-    let mut read = VecDeque::new();
+    let (mut read, mut postponed) = (VecDeque::new(), Postponed::default());
     while !script.ended {
         if read.is_empty() {
+            if !script.commands.is_empty() && lines.may_have_more() {
+                // The writer may be waiting for the answers. A reader that has left does not end the script here.
+                drop(invocation.output.flush());
+            }
             for line in lines.some().await? {
                 let fed = script.reader.feed(&line);
                 let commands = fed.commands.iter().flatten().cloned();
@@ -207,6 +213,7 @@ async fn whole(
                 script.upcoming.truncate(end);
             }
             if let Some(connected) = &script.connected {
+                postponed.arrange(&mut script.upcoming);
                 Box::pin(script.leftovers.look_ahead(
                     connected,
                     script.commands.len(),
@@ -221,19 +228,32 @@ async fn whole(
         };
         script.report.echo(fed.number, &line);
         let nothing_ended = fed.commands.is_empty();
-        for (command, place) in fed.commands.into_iter().zip(&fed.places) {
-            let done = script
-                .perform(invocation, command, place)
-                .await
-                .map_err(|failure| {
-                    if script.commands.is_empty() {
-                        could_not_run(failure)
-                    } else {
-                        failure
-                    }
-                })?;
-            if only_failures && done {
+        for (command, place) in fed.commands.into_iter().zip(fed.places) {
+            let mut next = postponed.pass(command, place, script.upcoming.front());
+            if next.is_none() && !only_failures {
+                script.report.remark(postponed::REMARK);
+            } else if next.is_none() {
                 script.report.take();
+            }
+            while let Some((command, place)) = next {
+                let done =
+                    script
+                        .perform(invocation, command, &place)
+                        .await
+                        .map_err(|failure| {
+                            if script.commands.is_empty() {
+                                could_not_run(failure)
+                            } else {
+                                failure
+                            }
+                        })?;
+                if only_failures {
+                    let lines = script.report.take();
+                    if is_text && !done {
+                        invocation.output.lines(lines)?;
+                    }
+                }
+                next = postponed.resume(script.upcoming.front(), &mut script.report);
             }
             if script.ended {
                 break;
@@ -256,7 +276,7 @@ async fn whole(
     if is_text {
         invocation.output.lines(script.report.take())?;
     } else {
-        let commands = core::mem::take(&mut script.commands);
+        let commands = postponed.into_written_order(core::mem::take(&mut script.commands));
         invocation.output.document(&ReportDocument {
             qmgr: invocation.options.queue_manager_name(),
             failed: commands.iter().filter(|c| c.mqcc != 0).count(),

@@ -2,13 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use ferrymq_objects::{
-    AttributeValue, AuthorityObject, DefinitionKey, ObjectClass, QueueManager, Usage,
-};
+use ferrymq_objects::{AuthorityObject, DefinitionKey, ObjectClass, QueueManager, Usage};
 use ferrymq_types::{ChannelName, QueueName, ReasonCode, mqrccf};
 
+use super::is_inhibited;
 use crate::admission::serves_applications;
-use crate::restrictions::object_stays;
+use crate::restrictions::{lacks_block, object_stays};
 use crate::routes::{Place, sent_queue, usage};
 use crate::script_failures::spelling::{is_like, words};
 use crate::{Remainder, Statement, StopStatus, parse};
@@ -31,6 +30,8 @@ struct Attempt {
     /// `None` after a syntax error, and for a listener.
     object: Option<DefinitionKey>,
     outcome: Outcome,
+    /// The command, if it has failed because its CHLAUTH record exists. That record may block already.
+    duplicate: Option<Statement>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -121,30 +122,39 @@ impl Attempts {
     }
 
     /// Describes an ineffective one that may have been meant for `queue`, by the definitions `before` the script and in its current `state`.
+    ///
+    /// The script `keeps_messages` if it deletes the queue without `PURGE`.
     pub(in crate::script_failures) fn cause(
         &self,
         [before, state]: [&QueueManager; 2],
         queue: &QueueName,
         location: Remainder,
+        keeps_messages: bool,
     ) -> Option<String> {
-        let is_triggered = state.queues.get(queue).and_then(|it| it.setting("TRIGGER"))
-            == Some(AttributeValue::Flag(true));
+        // After an interruption, the next run could not tell an inactive sender with a new partner from an unchanged one.
+        let may_start = keeps_messages || !is_inhibited(state, queue, "TRIGGER");
         let stops_sender = |it: &&Attempt| {
-            !(it.has_failed() || (it.outcome == Outcome::Inactive && is_triggered))
+            !(it.has_failed() || (it.outcome == Outcome::Inactive && may_start))
                 && it.channel().and_then(|it| sent_queue(before, &it)).as_ref() == Some(queue)
         };
         let found = match self.all.iter().find(stops_sender) {
             // Each member runs its own instance of a shared sender.
             Some(stop) => (location == Remainder::Elsewhere).then_some(stop),
-            None => self.ineffective().find(|it| it.concerns(before, queue)),
+            None => self.ineffective().find(|it| {
+                it.concerns(before, queue)
+                    && it
+                        .duplicate
+                        .as_ref()
+                        .is_none_or(|it| lacks_block(state, it))
+            }),
         };
         found.map(Attempt::describe)
     }
 
-    /// As [`Self::cause`], for any queue. Many scripts recreate unchanged channels, so an inactive one counts only for a command that `adds_authority`.
-    pub(in crate::script_failures) fn any_cause(&self, adds_authority: bool) -> Option<String> {
+    /// As [`Self::cause`], for any queue. Many scripts recreate unchanged channels, so an inactive one counts only for a command that `is_grant` by its own words.
+    pub(in crate::script_failures) fn any_cause(&self, is_grant: bool) -> Option<String> {
         self.ineffective()
-            .find(|it| adds_authority || it.outcome != Outcome::Inactive)
+            .find(|it| is_grant || it.outcome != Outcome::Inactive)
             .map(Attempt::describe)
     }
 
@@ -157,9 +167,9 @@ impl Attempts {
 }
 
 impl Attempt {
-    /// `None` for other commands, and for a record that is already as wanted.
+    /// `None` for other commands, and for a record that is already gone.
     fn of(command: &str, reason: ReasonCode) -> Option<Self> {
-        if reason == mqrccf::CHLAUTH_ALREADY_EXISTS || !may_suspend_access(command) {
+        if !may_suspend_access(command) {
             return None;
         }
         let statement = parse(command).ok();
@@ -192,7 +202,10 @@ impl Attempt {
             // Scripts remove records that are already gone, and close system objects that only IBM MQ has.
             Some(_) => return None,
         };
-        let first_words = Vec::from_iter(words(command).into_iter().take(3)).join(" ");
+        let first_words = match words(command).as_slice() {
+            [verb, noun, name, ..] if noun != "AUTHREC" => format!("{verb} {noun}({name})"),
+            all => all.get(..2).unwrap_or(all).join(" "),
+        };
         let summary = first_words
             .escape_debug()
             .take(SUMMARY_LENGTH_MAX)
@@ -201,6 +214,7 @@ impl Attempt {
             summary,
             object,
             outcome,
+            duplicate: statement.filter(|_| reason == mqrccf::CHLAUTH_ALREADY_EXISTS),
         })
     }
 

@@ -96,7 +96,12 @@ impl Unprotected {
                 continue;
             }
             let Some(cause) = attempts
-                .cause([tracker.before, state], queue, *location)
+                .cause(
+                    [tracker.before, state],
+                    queue,
+                    *location,
+                    it.intent == Intent::Keep,
+                )
                 .filter(|_| !is_get_disabled(state, queue))
             else {
                 continue;
@@ -111,7 +116,7 @@ impl Unprotected {
             };
             if let Some(effect) = effect {
                 return Some(format!(
-                    "{cause}, so before the script takes the messages off {queue}, {effect}"
+                    "{cause}, {queue} still has messages, and after this one {effect}"
                 ));
             }
         }

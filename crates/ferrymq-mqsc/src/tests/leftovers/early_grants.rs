@@ -201,9 +201,17 @@ fn count_lasting_refusals(
             is_refused(&mut node, &[], &script, Guard::Startup),
             "at startup: {script}"
         );
+        // With messages on other members, a sender is not even readdressed.
+        if failure.starts_with('^')
+            && run(before, &script, Guard::Whole)
+                .withheld
+                .contains(&head.matches(';').count())
+        {
+            continue;
+        }
         let mut node = Node::new(before);
         run_on(&mut node, &[], &head, Guard::None);
-        node.stopped = crate::channels_to_hold(
+        node.stopped = crate::treated_as_stopped(
             (before.queue_manager(), &BTreeSet::new()),
             (node.state.queue_manager(), &node.stopped),
         );
@@ -490,7 +498,7 @@ fn regression_an_unchanged_script_restarts_its_sender() {
     }
     let (before, stopped) = (base(), ["OUT".parse().unwrap()].into());
     assert!(
-        crate::channels_to_hold(
+        crate::treated_as_stopped(
             (before.queue_manager(), &BTreeSet::new()),
             (before.queue_manager(), &stopped)
         )

@@ -15,6 +15,7 @@ STOPCHANNEL(A)
 STOP CHANNEL(A) STATUS(INACTIVE)
 STOP CHANNEL(A);DELETE CHANNEL(A);DEFINE CHANNEL(A) CHLTYPE(SVRCONN)
 ALTER QL(PAY.EU) GET=DISABLED
+ALTER QL(PAY.EU) GET:DISABLED
 ALTER QL(TYPO) GET(DISABLED)
 ALTER QL(PAY.EU) GET(DISABLD)
 ALTER QL(PAY.EU) GETT(DISABLED)
@@ -126,9 +127,10 @@ fn a_suspension_matters_only_for_the_messages_that_it_was_to_protect() {
         "U STOP CHANNEL(A);STOP CHANNEL(OUT);",
         "STOP LISTENER(L);STOP CHANNEL(OUT);",
     ] {
+        let mark = if first.ends_with('-') { "-" } else { "" };
         check(
             &format!(
-                "{first}ALTER CHANNEL(OUT) CHLTYPE(SDR) CONNAME('b');CLEAR QL(X);START CHANNEL(OUT)"
+                "{first}ALTER CHANNEL(OUT) CHLTYPE(SDR) CONNAME('b');CLEAR QL(X);{mark}START CHANNEL(OUT)"
             ),
             "X",
         );
@@ -168,7 +170,10 @@ fn regression_stopping_a_shared_sender_does_not_protect_the_messages_of_other_me
         is_uniform: true,
         ..Node::new(&base())
     };
-    assert_eq!(run_on(&mut node, &[], script, Guard::Running).withheld, [1]);
+    assert_eq!(
+        run_on(&mut node, &[], script, Guard::Running).withheld,
+        [1, 3]
+    );
 }
 
 #[test]
@@ -181,8 +186,52 @@ fn regression_a_trigger_does_not_start_a_recreated_sender_for_a_new_partner() {
         let define = format!("DEFINE CHANNEL(OUT) CHLTYPE(SDR) CONNAME('{partner}') XMITQ(X)");
         let recreate = format!("STOP CHANNEL(OUT);{mark}DELETE CHANNEL(OUT);{mark}{define}");
         check(
-            &format!("ALTER QL(X) {trigger};{recreate};CLEAR QL(X);START CHANNEL(OUT)"),
+            &format!("ALTER QL(X) {trigger};{recreate};CLEAR QL(X);{mark}START CHANNEL(OUT)"),
             "X",
         );
+    }
+}
+
+#[test]
+fn regression_a_duplicate_chlauth_record_suspends_access_only_if_the_stored_one_blocks() {
+    let rule = "SET CHLAUTH(A) TYPE(ADDRESSMAP) ADDRESS('*')";
+    for (stored, mark) in [
+        ("USERSRC(CHANNEL)", "-"),
+        ("USERSRC(NOACCESS) WARN(YES)", "-"),
+        ("USERSRC(NOACCESS)", ""),
+    ] {
+        check(
+            &format!("{rule} {stored};{rule} USERSRC(NOACCESS);{mark}+PAY.EU;CLEAR QL(PAY.EU)"),
+            "PAY.EU",
+        );
+    }
+}
+
+#[test]
+fn regression_without_the_definitions_an_inactive_channel_allows_no_new_route() {
+    for first in [
+        "STOP CHANNEL(A) STATUS(INACTIVE)",
+        "STOP CHANNEL(A);DELETE CHANNEL(A);DEFINE CHANNEL(A) CHLTYPE(SVRCONN)",
+    ] {
+        for (command, is_refused) in [
+            ("DEFINE QALIAS(V) TARGET(Q)", true),
+            ("DEFINE QALIAS(V) TARGET(OTHER)", false),
+            ("ALTER QL(Q) BOQNAME(OTHER)", true),
+            ("ALTER QL(OTHER) BOQNAME(Q)", false),
+            ("ALTER CHANNEL(B) CHLTYPE(SDR) CONNAME('b')", true),
+            ("DEFINE CHANNEL(B) CHLTYPE(SDR) CONNAME('b') XMITQ(Q)", true),
+            (
+                "DEFINE CHANNEL(B) CHLTYPE(SDR) CONNAME('b') XMITQ(OTHER)",
+                false,
+            ),
+        ] {
+            let mut suspensions = Suspensions::default();
+            suspensions.note_depth("Q".parse().unwrap(), Remainder::Here);
+            first
+                .split(';')
+                .for_each(|it| suspensions.note(it, ReasonCode::NONE));
+            let refusal = crate::UncheckedScript::default().refusal(command, &suspensions);
+            assert_eq!(refusal.is_some(), is_refused, "{first};{command}");
+        }
     }
 }

@@ -375,3 +375,30 @@ async fn regression_a_request_refuses_an_early_grant_after_an_ineffective_suspen
     }
     rig.stop().await;
 }
+
+#[tokio::test]
+async fn regression_a_request_recreates_a_sender_after_its_clear_and_answers_as_written() {
+    let rig = Rig::uniform(
+        "DEFINE QLOCAL(X) USAGE(XMITQ) TRIGGER\nDEFINE QREMOTE(R) RNAME(R) RQMNAME(X)",
+    )
+    .await;
+    assert_eq!(fill(&rig, 0, "R").await, 0);
+    let define =
+        |port| format!("DEFINE CHANNEL(OUT) CHLTYPE(SDR) CONNAME('127.0.0.1({port})') XMITQ(X)");
+    assert!(request(&rig, &[define(1)]).await[0].is_done());
+    let script = [
+        "STOP CHANNEL(OUT)",
+        "DELETE CHANNEL(OUT)",
+        &define(2),
+        "CLEAR QLOCAL(X)",
+    ]
+    .map(str::to_owned);
+    let answers = request(&rig, &script).await;
+    let ids = Vec::from_iter(
+        answers
+            .iter()
+            .map(|it| it.lines[0].split(':').next().unwrap()),
+    );
+    assert_eq!(ids, ["AMQ8019I", "AMQ8015I", "AMQ8014I", "AMQ8022I"]);
+    rig.stop().await;
+}

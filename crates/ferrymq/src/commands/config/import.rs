@@ -8,8 +8,8 @@ use std::path::Path;
 
 use ferrymq_conversion::text_file::Syntax;
 use ferrymq_mqsc::{
-    Judgement, Product, Rehearsal, Restrictions, Statement, Translated, Verdict, newly_exposed,
-    read_script, translate,
+    Judgement, Product, Rehearsal, Restrictions, RunOrder, Statement, Translated, Verdict,
+    newly_exposed, read_script, translate,
 };
 use ferrymq_objects::AuthorityChange;
 use serde::Serialize;
@@ -54,6 +54,13 @@ fn steps(from: Origin, text: &str, definitions: &Rehearsal) -> Result<Vec<Transl
         .map_err(|why| Failure::Usage(format!("the configuration cannot be read: {why}")))
 }
 
+fn text_of(step: &Translated) -> &str {
+    match step {
+        Translated::Command { command, .. } => &command.text,
+        Translated::Left { .. } => "",
+    }
+}
+
 pub(super) async fn run(
     invocation: &mut Invocation,
     from: Origin,
@@ -75,15 +82,13 @@ pub(super) async fn run(
         definitions = found;
         target = Some((connected, version));
     }
-    let steps = steps(from, &text, &definitions)?;
+    let ordered = RunOrder::default().arrange(steps(from, &text, &definitions)?, text_of);
+    let (positions, steps): (Vec<_>, Vec<_>) = ordered.into_iter().unzip();
     let script = Vec::from_iter(steps.iter().filter_map(|step| match step {
         Translated::Command { command, .. } => Some(command.clone()),
         Translated::Left { .. } => None,
     }));
-    let written = Vec::from_iter(steps.iter().map(|step| match step {
-        Translated::Command { command, .. } => command.text.clone(),
-        Translated::Left { .. } => String::new(),
-    }));
+    let written = Vec::from_iter(steps.iter().map(|it| text_of(it).to_owned()));
     let restrictions = Restrictions::new(definitions.queue_manager(), &written);
     let node = match &target {
         Some((connected, _)) => {
@@ -165,6 +170,7 @@ pub(super) async fn run(
         invocation.output.remark(remark);
     }
     printed?;
+    let lines = RunOrder::as_written(positions, lines);
     finish(invocation, lines, dry_run, cancellation.is_some())
 }
 

@@ -3,8 +3,8 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use ferrymq_mqsc::{
-    Answer, Remainder, RunningScript, Statement, Suspensions, UncheckedScript, channels_to_hold,
-    definitions, parse, queue_to_empty,
+    Answer, Remainder, RunningScript, Statement, Suspensions, UncheckedScript, definitions, parse,
+    queue_to_empty, treated_as_stopped,
 };
 use ferrymq_types::{ChannelName, ReasonCode};
 
@@ -155,7 +155,7 @@ impl LeftoverGuard {
                 // Only others have changed them, so the new export hides no grant of this script.
                 first = snapshot;
             } else {
-                first.stopped = channels_to_hold(
+                first.stopped = treated_as_stopped(
                     (early.queue_manager(), &snapshot.stopped),
                     (before.queue_manager(), &first.stopped),
                 );
