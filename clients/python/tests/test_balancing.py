@@ -130,7 +130,7 @@ def test_an_asyncio_connection_moves_while_it_waits_for_messages(site):
 
 
 def test_a_connection_stays_with_its_reason_until_nothing_ties_it(site):
-    site.qm1.mqsc("DEFINE QLOCAL(WORK)", "DEFINE QLOCAL(REPLIES)")
+    site.qm1.mqsc("DEFINE QLOCAL(WORK)", "DEFINE QLOCAL(REPLIES)", "DEFINE QLOCAL(LATER)")
     reasons = {
         "temporary": "DYNAMICQ",
         "subscriber": "SUBSCRIBED",
@@ -158,7 +158,9 @@ def test_a_connection_stays_with_its_reason_until_nothing_ties_it(site):
                 wait_until(lambda: site.reason(name) == reason)  # noqa: B023
             assert {connection.queue_manager for connection in tied.values()} == {"QM1"}
         named.put("REPLIES", ferrymq.Message("!", correlation_id=request_id), queue_manager="QM1")
-        wait_until(lambda: "CURDEPTH(1)" in site.qm2.mqsc("DISPLAY QLOCAL(REPLIES) CURDEPTH"))
+        # The drain takes a later message, but not the reply.
+        named.put("LATER", "x")
+        wait_until(lambda: "CURDEPTH(1)" in site.qm2.mqsc("DISPLAY QLOCAL(LATER) CURDEPTH"))
         assert tied["asker"].get("REPLIES", timeout=PATIENCE).text == "!"
         wait_for_places(tied.values(), *["QM2"] * len(tied))
         assert {connection.queue_manager for connection in (named, east, strict)} == {"QM1"}

@@ -188,6 +188,9 @@ pub(crate) const DRAINING_QUEUES_MAX: usize = 1_000;
 /// How long the clients wait for the reply to a request without an expiry, before they leave a suspended member.
 pub(crate) const REPLY_WAIT: Duration = Duration::from_secs(60);
 
+/// How long they wait for the next message of a group.
+pub(crate) const GROUP_REST_WAIT: Duration = Duration::from_secs(600);
+
 /// How long a get that does not wait counts as a consumer.
 pub(crate) const POLLING_PERIOD: Duration = Duration::from_secs(3);
 

@@ -285,9 +285,10 @@ async fn an_instance_stays_with_its_reason_until_nothing_ties_it_to_its_member()
     let descriptor = reply.message.as_mut().unwrap().descriptor.as_mut();
     descriptor.unwrap().correlation_id = request_id;
     plain.put(reply).await.unwrap();
-    site.nodes.wait_depth(2, "REPLIES", 1).await;
-    let reply = asker.get(Get::queue("REPLIES").wait(PATIENCE)).await;
-    assert!(reply.unwrap().is_some(), "the reply did not return");
+    // The drain takes a later message, but not the reply.
+    plain.put(Put::queue("AHEAD").into()).await.unwrap();
+    site.nodes.wait_depth(2, "AHEAD", 1).await;
+    asker.get(Get::queue("REPLIES")).await.unwrap().unwrap();
     for application in tied.into_iter().chain(["writer", "asker", "grouper"]) {
         site.wait_for_counts(application, &[0, 1]).await;
     }

@@ -83,9 +83,17 @@ impl Engine {
                 } else if let Err(reason) = self.check_admission(connection, &put) {
                     Err(reason.into())
                 } else {
-                    self.redistribution
-                        .note_request(&self.catalog, &put.descriptor, step.now);
-                    self.put(step, connection, *put, self.put_names)
+                    let reply = self.redistribution.expected_reply(
+                        &self.catalog,
+                        &put.descriptor,
+                        step.now,
+                    );
+                    let answer = self.put(step, connection, *put, self.put_names);
+                    if let Some(reply) = reply.filter(|_| answer.is_ok()) {
+                        self.redistribution
+                            .note_request(connection, reply, step.now);
+                    }
+                    answer
                 };
                 answer.inspect_err(|why| self.transactions.note_failed_call(connection, unit, why))
             }

@@ -470,7 +470,7 @@ impl GetHandler<'_> {
         }
         if let Some(member) = entry.group {
             self.redistribution
-                .note_group_get(&p, found.sequence, member);
+                .note_group_get(&p, found.sequence, member, step.now);
         }
         let Some(many) = p.get.many else {
             let (after, got) = self.deliver(step, &p, found, &entry);

@@ -77,6 +77,10 @@ impl Draft {
         }
     }
 
+    pub(super) fn has_queue(&self, queue: ObjectId) -> bool {
+        self.wanted.contains_key(&queue)
+    }
+
     pub(super) fn has(&self, queue: ObjectId, filter: &ConsumerFilter) -> bool {
         self.wanted
             .get(&queue)

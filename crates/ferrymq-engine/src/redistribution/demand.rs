@@ -258,12 +258,12 @@ impl Demand {
         is_complete
     }
 
-    /// Forgets the interests that are over, and visits the others, with their readiness if other members are to know of it. Returns whether it has seen all.
+    /// Forgets the interests that are over, and passes on those that other members are to know of. Returns whether it has seen all.
     pub(super) fn review(
         &mut self,
         (page, review): (&mut Page, &mut DemandReview),
         now: Timestamp,
-        mut visit: impl FnMut(ObjectId, &ConsumerFilter, Option<Readiness>),
+        mut announce: impl FnMut(ObjectId, &ConsumerFilter, Readiness),
     ) -> bool {
         let mut over = Vec::new();
         let mut check = |queue: ObjectId, filter: &ConsumerFilter, interest: &mut Interest| {
@@ -284,10 +284,11 @@ impl Demand {
             let is_young = now.since(interest.since) < PRESENCE_INTERVAL;
             review.is_unsettled |= interest.holders == 0 || interest.polls(now) || is_young;
             // Most requesters have their reply before an announcement is worth it.
-            let announced = interest
-                .announces(now)
-                .filter(|_| filter.is_any() || !is_young);
-            visit(queue, filter, announced);
+            if let Some(readiness) = interest.announces(now)
+                && (filter.is_any() || !is_young)
+            {
+                announce(queue, filter, readiness);
+            }
         };
         let interests = &mut self.interests;
         let is_complete = page.visit_nested(
@@ -350,10 +351,16 @@ impl Demand {
     }
 
     /// The strongest claim of a consumer on a message.
-    pub(super) fn claim(&self, queue: ObjectId, message: &QueuedFields<'_>) -> Option<Claim> {
+    pub(super) fn claim(
+        &self,
+        queue: ObjectId,
+        message: &QueuedFields<'_>,
+        is_served: impl Fn(&ConsumerFilter) -> bool,
+    ) -> Option<Claim> {
         self.interests
             .get(&queue)?
             .matching(message)
+            .filter(|(filter, _)| is_served(filter))
             .map(|(filter, interest)| Claim::of(filter, interest.keeps))
             .max()
     }

@@ -6,7 +6,7 @@
 //!   stronger claim than the one by which it keeps messages. So claims move no message twice while the consumers stay the same.
 //! - Between equal claims a message moves only from busy consumers to an idle one, which then takes at least one message.
 //!   A new one may also move once to a slow consumer whose turn it is.
-//! - A suspended member has only the claims of its requesters, and passes on all else that can move.
+//! - A suspended member passes on all that can move, except its [`KeptQueues`] and what its consumers ask for by id.
 //! - A queue whose own consumers take every message in time has no scan.
 //! - A recalled message returns to its place. From the first one until the last, its member is sent nothing.
 //! - Nothing here survives a restart.
@@ -15,10 +15,10 @@ mod announcement;
 mod claims;
 mod demand;
 mod filters;
+mod kept_queues;
 mod pauses;
 mod peers;
 mod prefetch;
-mod replies;
 mod review;
 mod room;
 mod scan;
@@ -30,9 +30,7 @@ use std::time::Duration;
 
 use ferrymq_authority::is_own_queue_name;
 use ferrymq_objects::{DefinitionType, LocalQueue, Usage};
-use ferrymq_types::{
-    ClusterName, CorrelationId, MessageDescriptor, ObjectId, QueueName, Sequence, Timestamp,
-};
+use ferrymq_types::{ClusterName, CorrelationId, ObjectId, QueueName, Sequence, Timestamp};
 
 use crate::api::{ConnectionId, ConsumerFilter, MoveCounts, REMOVED_QUEUE, Readiness, RequestId};
 use crate::bodies::Bodies;
@@ -46,9 +44,9 @@ use crate::requests::PendingGet;
 use crate::work::{BTreeMap, BTreeSet, Bookmark, Page};
 use announcement::Announcement;
 use demand::Demand;
+use kept_queues::KeptQueues;
 use pauses::Pauses;
 use peers::Peers;
-use replies::ReplyQueues;
 use review::{Former, Review};
 use scan::Scans;
 use sharing::Sharing;
@@ -64,7 +62,7 @@ pub(crate) struct Redistribution {
     cluster: Option<ClusterName>,
     is_suspended: bool,
     demand: Demand,
-    reply_queues: ReplyQueues,
+    kept: KeptQueues,
     announcement: Announcement,
     peers: Peers,
     pauses: Pauses,
@@ -153,10 +151,6 @@ impl Redistribution {
         self.cluster.is_some()
     }
 
-    pub(crate) const fn is_suspended(&self) -> bool {
-        self.is_suspended
-    }
-
     pub(crate) fn next_tick(&self) -> Option<Timestamp> {
         if self.scans.has_ready() || self.sharing.has_ready() {
             Some(Timestamp::ZERO)
@@ -203,21 +197,6 @@ impl Redistribution {
     pub(crate) fn review_soon(&mut self, now: Timestamp) {
         if self.is_member() || !self.orphans.is_empty() {
             self.review_within(now, PRESENCE_DELAY);
-        }
-    }
-
-    /// An application puts a message, which may be a request.
-    pub(crate) fn note_request(
-        &mut self,
-        catalog: &Catalog,
-        message: &MessageDescriptor,
-        now: Timestamp,
-    ) {
-        if self.is_member()
-            && self.reply_queues.note_put(catalog, message, now)
-            && self.is_suspended
-        {
-            self.review_soon(now);
         }
     }
 
@@ -295,9 +274,8 @@ impl Redistribution {
 
     /// The claim by which this member keeps a message.
     pub(crate) fn claim_here(&self, queue: ObjectId, wish: &Wish<'_>) -> Option<Claim> {
-        self.demand
-            .claim(queue, &wish.message)
-            .filter(|it| !self.is_suspended || self.reply_queues.is_requester(queue, it.by_id))
+        let is_served = |it: &ConsumerFilter| !self.is_suspended || self.kept.serves(queue, it);
+        self.demand.claim(queue, &wish.message, is_served)
     }
 
     /// Messages that a scan judges in one turn: fewer beside many selectors that no index can rule out.
@@ -311,18 +289,15 @@ impl Redistribution {
             .min(SELECTION_ROWS_MAX)
     }
 
-    /// The member to which a message moves, if one has a stronger claim than `here`.
-    ///
-    /// A suspended member also moves an unclaimed one, if it `is_last` of those that move together.
+    /// The member to which a message moves, if one has a stronger claim than `here`. With `must_leave` it needs none.
     pub(crate) fn choose(
         &mut self,
         queues: &Queues,
         queue: &QueueName,
         wish: &Wish<'_>,
         here: Option<Claim>,
-        is_last: bool,
+        must_leave: bool,
     ) -> Choice {
-        let must_leave = self.is_suspended && here.is_none() && is_last;
         self.peers.choose(queues, queue, wish, here, must_leave)
     }
 

@@ -9,6 +9,7 @@ use ferrymq_types::{ObjectId, QueueManagerName, Sequence, Timestamp};
 
 use super::announcement::Draft;
 use super::demand::{Demand, DemandReview};
+use super::kept_queues::Reason;
 use super::peers::{Changed, Peers};
 use super::scan::{Purpose, ScanReview};
 use super::sharing::{Sharing, SharingReview, is_within};
@@ -31,8 +32,7 @@ const PAGE_PAUSE: Duration = Duration::from_millis(1);
 pub(super) struct Review {
     demand: DemandReview,
     knows_demand: bool,
-    /// This member is suspended, and has claims that end when requests expire.
-    serves_replies: bool,
+    kept: Bookmark<(ObjectId, Reason)>,
     scans: ScanReview,
     sharing: SharingReview,
     draft: Draft,
@@ -92,7 +92,6 @@ impl Redistribution {
             if queues.get(queue).is_none() {
                 self.counts.remove(&queue);
                 self.pauses.forget(queue);
-                self.reply_queues.forget(queue);
             }
             self.aim(catalog, queues, queue, Cause::Anything);
         }
@@ -177,6 +176,13 @@ impl Redistribution {
                 (&mut *page, &mut review.demand),
                 now,
             )
+            && self.review_kept(
+                catalog,
+                queues,
+                connections,
+                (&mut *page, &mut review.kept),
+                now,
+            )
             && self.review_interests(catalog, queues, page, &mut review, now)
             && self.review_new_queues(catalog, queues, page)
         {
@@ -205,7 +211,7 @@ impl Redistribution {
             if self.announce(catalog, queues, &mut review.draft, step)
                 || review.sharing.is_unsettled()
                 || review.demand.is_unsettled()
-                || review.serves_replies
+                || (self.is_suspended && !self.kept.is_empty())
                 || self.peers.is_busy()
                 || self.scans.need_review()
                 || !self.rests.is_empty()
@@ -227,6 +233,23 @@ impl Redistribution {
         Box::default()
     }
 
+    fn review_kept(
+        &mut self,
+        catalog: &Catalog,
+        queues: &Queues,
+        connections: &Connections,
+        progress: (&mut Page, &mut Bookmark<(ObjectId, Reason)>),
+        now: Timestamp,
+    ) -> bool {
+        let (released, is_complete) = self.kept.review(queues, connections, progress, now);
+        if self.is_suspended {
+            for queue in released {
+                self.aim(catalog, queues, queue, Cause::Anything);
+            }
+        }
+        is_complete
+    }
+
     fn review_interests(
         &mut self,
         catalog: &Catalog,
@@ -236,22 +259,14 @@ impl Redistribution {
         now: Timestamp,
     ) -> bool {
         let progress = (page, &mut review.demand);
-        let mut expired = Vec::new();
         let is_complete = self.demand.review(progress, now, |id, filter, readiness| {
-            if self.is_suspended {
-                expired.extend(self.reply_queues.expire(id, now).then_some(id));
-                review.serves_replies |= self.reply_queues.contains(id);
-                if !self.reply_queues.is_requester(id, filter.has_ids()) {
-                    return;
+            if let Some(queue) = queues.get(id) {
+                self.kept.note_consumer(queue);
+                if !self.is_suspended || self.kept.serves(id, filter) {
+                    review.draft.add(catalog, queue, filter, readiness);
                 }
             }
-            if let Some((queue, readiness)) = queues.get(id).zip(readiness) {
-                review.draft.add(catalog, queue, filter, readiness);
-            }
         });
-        for queue in expired {
-            self.aim(catalog, queues, queue, Cause::WeakerClaim);
-        }
         for (queue, weaker) in review.demand.take_changed() {
             if !self.demand.reads(queue) {
                 self.sharing.forget(queue);
@@ -382,7 +397,7 @@ impl Redistribution {
                 }
             }
         }
-        let purpose = if self.is_suspended && self.peers.is_offered(queue.name()) {
+        let purpose = if self.drains(id) && self.peers.is_offered(queue.name()) {
             Purpose::Drain
         } else if !searches.is_empty() {
             Purpose::Search

@@ -287,7 +287,7 @@ impl Redistribution {
             (sharing.aging).take_if(|(_, since)| !is_within(Some(*since), SHARE_PATIENCE, now));
         let aged = over.map_or(sharing.aged, |(newest, _)| newest);
         sharing.aged = aged;
-        if self.is_suspended || !catalog.acts_as_one() {
+        if !catalog.acts_as_one() {
             sharing.ready.clear();
             sharing.loads.clear();
             return true;
@@ -298,7 +298,8 @@ impl Redistribution {
             &mut review.queues,
             read,
             |page, (mark, waiting), id, queue| {
-                let Some(queue) = queue.filter(|q| serves_waiting(catalog, q)) else {
+                let is_served = !self.is_suspended || draft.has_queue(*id);
+                let Some(queue) = queue.filter(|q| is_served && serves_waiting(catalog, q)) else {
                     sharing.forget(*id);
                     return true;
                 };

@@ -1,6 +1,6 @@
 //! Message groups of which a consumer has taken a part. They will never be complete, so their rest moves without waiting for that.
 
-use ferrymq_types::{CorrelationId, ObjectId, Sequence};
+use ferrymq_types::{CorrelationId, ObjectId, Sequence, Timestamp};
 
 use super::Redistribution;
 use crate::api::State;
@@ -48,14 +48,21 @@ impl SplitGroups {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Split {
     No,
-    /// The part's get is not committed, or its consumer stays on this suspended member for the rest.
+    /// The part's get is not committed.
     Undecided,
     Yes,
 }
 
 impl Redistribution {
-    pub(crate) fn note_group_get(&mut self, get: &PendingGet, sequence: Sequence, member: Member) {
+    pub(crate) fn note_group_get(
+        &mut self,
+        get: &PendingGet,
+        sequence: Sequence,
+        member: Member,
+        now: Timestamp,
+    ) {
         if self.cluster.is_some() {
+            self.note_group_reader(get, member, now);
             let wants_rest =
                 get.get.logical_order || get.wanted.complete || get.wanted.ids.group_id.is_some();
             let event = if wants_rest {
@@ -90,7 +97,6 @@ impl Redistribution {
         match self.split_groups.latest.get(&(queue.id(), member.group)) {
             Some(Event::Got(got)) => match queue.entry(*got) {
                 Some(entry) if entry.state != State::Available => Split::Undecided,
-                None if self.is_suspended && self.demand.reads(queue.id()) => Split::Undecided,
                 // A beginning that is newer than that message has reused the group id.
                 None if first < *got => Split::Yes,
                 _ if member.number > 1 => Split::Yes,

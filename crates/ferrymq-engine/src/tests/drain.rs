@@ -5,10 +5,12 @@ use std::time::Duration;
 use ferrymq_objects::{Action, AttributeValue, ObjectKind};
 
 use super::cluster::{Bench, text};
-use super::harness::{C2, correlation, get, put, queue_name};
+use super::handles::{self, EXCLUSIVE};
+use super::harness::{C1, C2, correlation, get, put, queue_name};
 use super::redistribution::{bench, bench_with_group, offer, open, pass, presence, select};
+use super::uniform_flow::idle;
 use crate::limits::REPLY_WAIT;
-use crate::{Readiness, Request};
+use crate::{Get, Input, Readiness, Reply, Request, Source};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -20,7 +22,15 @@ fn suspend(bench: &mut Bench, member: &str) {
     pass(bench, SECOND);
 }
 
+fn connect(bench: &mut Bench) {
+    bench.w.input(Input::Connected {
+        connection: C1,
+        application: "shop".into(),
+    });
+}
+
 fn request(bench: &mut Bench, reply_to: &str, expiry: Option<Duration>) {
+    connect(bench);
     bench.define("QM1", ObjectKind::LocalQueue, "WORK", &[]);
     let mut request = put("WORK", "?");
     let (queue, member) = reply_to.split_once('@').unwrap_or((reply_to, ""));
@@ -84,12 +94,13 @@ fn regression_a_reply_queue_is_served_until_its_requests_expire() {
 
 #[test]
 fn other_messages_leave() {
-    for (reply_to, has_reader) in [("", true), ("WORK", true), ("U@QM2", true), ("U", false)] {
+    for reply_to in ["", "WORK", "U@QM2"] {
         let mut bench = bench();
         request(&mut bench, reply_to, None);
-        if has_reader {
-            read(&mut bench);
-        }
+        let mut failed = put("MISSING", "?");
+        failed.descriptor.reply_to_queue = "U".into();
+        bench.w.put_refused(failed);
+        read(&mut bench);
         suspend(&mut bench, "QM1");
         bench.w.put(put("U", "x"));
         select(&mut bench, &[], 100);
@@ -135,14 +146,70 @@ fn regression_a_suspended_member_is_sent_only_what_it_claims() {
 }
 
 #[test]
-fn regression_the_rest_of_a_group_stays_with_its_reader() {
+fn regression_a_queue_stays_for_a_late_get_until_its_connection_ends() {
+    let request: fn(&mut Bench) = |bench| request(bench, "U", None);
+    let begin_group = |bench: &mut Bench| drop(bench.w.get_text("U"));
+    let read_exclusively = |bench: &mut Bench| {
+        let Ok(Reply::Opened(opened)) = bench.w.answer(C1, handles::open("U", EXCLUSIVE)).1 else {
+            panic!("not opened");
+        };
+        for _whole_group in 0..2 {
+            bench.w.get(Get::of(Source::Handle(opened.handle)));
+        }
+    };
+    for (tie, depth) in [(request, 3), (begin_group, 2), (read_exclusively, 1)] {
+        let mut bench = bench_with_group();
+        connect(&mut bench);
+        tie(&mut bench);
+        bench.w.put(put("U", "x"));
+        suspend(&mut bench, "QM1");
+        select(&mut bench, &[], 100);
+        pass(&mut bench, 5 * SECOND);
+        assert_eq!(bench.w.depth("U"), depth);
+        bench.w.disconnect(C1);
+        pass(&mut bench, SECOND);
+        assert_eq!(bench.waiting(), [depth, 0, 0]);
+    }
+}
+
+#[test]
+fn the_drain_goes_on_after_the_last_message_of_a_group() {
     let mut bench = bench_with_group();
+    connect(&mut bench);
+    bench.w.put(put("U", "x"));
+    suspend(&mut bench, "QM1");
+    for moved in [0, 1] {
+        bench.w.get_text("U");
+        select(&mut bench, &[], 100);
+        pass(&mut bench, SECOND);
+        assert_eq!(bench.waiting(), [moved, 0, 0]);
+    }
+}
+
+#[test]
+fn regression_a_kept_queue_is_shared_with_idle_consumers() {
+    let mut bench = bench();
+    request(&mut bench, "U", None);
     read(&mut bench);
     suspend(&mut bench, "QM1");
-    select(&mut bench, &[], 100);
+    idle(&mut bench, "QM2", None, Readiness::Waiting);
+    for _ in 0..10 {
+        bench.w.put(put("U", "x"));
+    }
     pass(&mut bench, SECOND);
-    assert_eq!(bench.waiting(), [0, 0, 0]);
-    bench.w.disconnect(C2);
-    pass(&mut bench, SECOND);
-    assert_eq!(bench.waiting(), [1, 0, 0]);
+    assert_eq!(bench.waiting(), [5, 0, 0]);
+}
+
+#[test]
+fn regression_a_selector_attracts_messages_only_if_it_asks_for_an_id() {
+    for (selector, is_served) in [("JMSCorrelationID = 'a'", true), ("colour = 'red'", false)] {
+        let mut bench = bench();
+        suspend(&mut bench, "QM1");
+        let selector = Some(std::sync::Arc::new(selector.parse().unwrap()));
+        bench.w.get_refused(Get {
+            selector,
+            ..get("U")
+        });
+        assert_eq!(attracts(&mut bench), is_served);
+    }
 }

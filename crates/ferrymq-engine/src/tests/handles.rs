@@ -30,7 +30,7 @@ pub(super) const SHARED: OpenOptions = OpenOptions {
     input: Some(InputUse::Shared),
     ..NOTHING
 };
-const EXCLUSIVE: OpenOptions = OpenOptions {
+pub(super) const EXCLUSIVE: OpenOptions = OpenOptions {
     input: Some(InputUse::Exclusive),
     ..NOTHING
 };

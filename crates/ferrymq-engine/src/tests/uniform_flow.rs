@@ -30,7 +30,7 @@ fn announce(bench: &mut Bench, member: &str, change: impl FnOnce(&mut Presence))
 }
 
 /// `member` has one idle consumer of `U`.
-fn idle(bench: &mut Bench, member: &str, selector: Option<&str>, readiness: Readiness) {
+pub(super) fn idle(bench: &mut Bench, member: &str, selector: Option<&str>, readiness: Readiness) {
     let selector = selector.map(|text| Arc::new(text.parse().unwrap()));
     let filter = ConsumerFilter::new(MatchIds::default(), selector);
     let offer = Offer {

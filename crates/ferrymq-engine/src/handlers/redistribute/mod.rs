@@ -212,13 +212,12 @@ impl RedistributeHandler<'_> {
             if here.is_some() {
                 round.scan.note_kept();
             }
-            let choice = self.redistribution.choose(
-                self.queues,
-                queue.name(),
-                &wish,
-                here,
-                later.len() == 0,
-            );
+            // A consumer may still claim a later message of the group.
+            let must_leave =
+                here.is_none() && later.len() == 0 && self.redistribution.drains(round.queue);
+            let choice =
+                self.redistribution
+                    .choose(self.queues, queue.name(), &wish, here, must_leave);
             let is_unwanted = here.is_none() && matches!(choice, Choice::Stay);
             let Some(((_, entry), row)) = later.next().filter(|_| is_unwanted) else {
                 break choice;

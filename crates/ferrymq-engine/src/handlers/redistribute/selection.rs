@@ -26,7 +26,7 @@ impl RedistributeHandler<'_> {
             .filter(|_| !queue.is_purged(sequence))?;
         let is_available = entry.state == State::Available;
         let Some(member) = entry.group else {
-            let drains = entry.state == State::Delayed && self.redistribution.is_suspended();
+            let drains = entry.state == State::Delayed && self.redistribution.drains(round.queue);
             let can_move =
                 (is_available || drains) && (queue.keeps_expired() || !entry.is_expired(now));
             return can_move.then(|| vec![(found.key, entry)]);
