@@ -399,6 +399,23 @@ fn controls_access(command: &str) -> bool {
     }
 }
 
+/// Whether a command sets a CHLAUTH record that blocks, while the stored record for the same callers admits them.
+pub(crate) fn lacks_block(objects: &QueueManager, statement: &Statement) -> bool {
+    let Statement::SetChannelRule {
+        profile,
+        rule_type,
+        attributes,
+        ..
+    } = statement
+    else {
+        return false;
+    };
+    let blocks = |it: &ChannelRule| it.user_source == UserSource::NoAccess && !it.warn;
+    let mut stored = objects.channel_rules.get(profile).into_iter().flatten();
+    ChannelRule::from_command(profile, *rule_type, attributes)
+        .is_ok_and(|given| blocks(&given) && stored.any(|it| it.is_same(&given) && !blocks(it)))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -577,21 +594,4 @@ mod tests {
             );
         }
     }
-}
-
-/// Whether a command sets a CHLAUTH record that blocks, while the stored record for the same callers admits them.
-pub(crate) fn lacks_block(objects: &QueueManager, statement: &Statement) -> bool {
-    let Statement::SetChannelRule {
-        profile,
-        rule_type,
-        attributes,
-        ..
-    } = statement
-    else {
-        return false;
-    };
-    let blocks = |it: &ChannelRule| it.user_source == UserSource::NoAccess && !it.warn;
-    let mut stored = objects.channel_rules.get(profile).into_iter().flatten();
-    ChannelRule::from_command(profile, *rule_type, attributes)
-        .is_ok_and(|given| blocks(&given) && stored.any(|it| it.is_same(&given) && !blocks(it)))
 }

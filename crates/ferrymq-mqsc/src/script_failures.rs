@@ -453,7 +453,7 @@ fn suspends_by_deletion(statement: &Statement, script: &BTreeMap<usize, Statemen
 
 fn refusal(cause: &str) -> String {
     format!(
-        "Not run, because a command that controls access has failed, and {cause}. Correct that failure, and then run the refused commands in order."
+        "Not run, because a command that controls access has failed or was refused, and {cause}. Correct that failure, and then run the refused commands in order."
     )
 }
 

@@ -85,6 +85,21 @@ impl<'a> Repeats<'a> {
         senders.filter(is_set).cloned().collect()
     }
 
+    /// The senders of `queue` that were stopped `before` the script, and are now deleted. Their `DEFINE` may be postponed.
+    pub(super) fn deleted_senders(
+        &self,
+        [before, state]: [&QueueManager; 2],
+        queue: &QueueName,
+    ) -> impl Iterator<Item = ChannelName> {
+        let deleted = self
+            .stopped
+            .iter()
+            .filter(|it| !state.channels.contains_key(*it));
+        deleted
+            .filter(move |it| sent_queue(before, it).as_ref() == Some(queue))
+            .cloned()
+    }
+
     /// Whether the commands may have given the messages on `queue` a reader who reads none of their `targets`.
     pub(super) fn may_add_reader(
         &self,

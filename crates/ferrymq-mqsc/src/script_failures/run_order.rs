@@ -1,4 +1,4 @@
-//! Postpones the recreation of a stopped channel until the script has emptied its queues, because the new channel is not stopped (ADR 31).
+//! Postpones the `DEFINE` of a stopped and deleted sender until its queue is emptied, because a trigger would start it at once (ADR 31).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,16 +14,18 @@ use crate::{Statement, parse};
 pub struct RunOrder {
     /// The channels that the script has stopped, and has neither started nor deleted since.
     stopped: BTreeSet<String>,
-    /// Those that it has deleted, with the position of the `DELETE` unless that has run.
-    deleted: BTreeMap<String, Option<usize>>,
+    /// Those that it has deleted, and not defined again.
+    deleted: BTreeSet<String>,
 }
 
 impl RunOrder {
+    /// What a report says about a postponed command.
+    pub const REMARK: &str = "Postponed until the transmission queue is emptied, because the new channel could start at once.";
+
     /// Takes the next commands of the script. Returns them in the order in which they run, each with its position among them.
     pub fn arrange<T>(&mut self, commands: Vec<T>, text: impl Fn(&T) -> &str) -> Vec<(usize, T)> {
         let texts = Vec::from_iter(commands.iter().map(text));
         let (mut index, mut postponed) = (None, BTreeMap::new());
-        self.deleted.values_mut().for_each(|it| *it = None);
         for (position, command) in texts.iter().enumerate() {
             match parse(command) {
                 Ok(Statement::StopChannel { name, .. }) => {
@@ -33,14 +35,13 @@ impl RunOrder {
                 Ok(Statement::Delete { kind, name, .. })
                     if kind.class() == ObjectClass::Channel =>
                 {
-                    self.deleted
-                        .extend(self.stopped.take(&name).map(|it| (it, Some(position))));
+                    self.deleted.extend(self.stopped.take(&name));
                 }
-                Ok(Statement::Define { kind, name, .. }) if kind.is_channel() => {
-                    if let Some(deletion) = self.deleted.remove(&name) {
-                        let index = index.get_or_insert_with(|| Index::of(&texts));
-                        postponed.extend(index.postponed(deletion, position).unwrap_or_default());
-                    }
+                Ok(Statement::Define { kind, name, .. })
+                    if kind.is_channel() && self.deleted.remove(&name) =>
+                {
+                    let index = index.get_or_insert_with(|| Index::of(&texts));
+                    postponed.extend(index.postponed(position).unwrap_or_default());
                 }
                 Ok(_) | Err(_) => {}
             }
@@ -101,10 +102,9 @@ impl Index {
         index
     }
 
-    /// The commands that recreate a channel, each with the position after which it runs.
-    fn postponed(&self, deletion: Option<usize>, definition: usize) -> Option<Vec<(usize, usize)>> {
+    /// The `definition` of a sender and the commands that need it, each with the position after which it runs.
+    fn postponed(&self, definition: usize) -> Option<Vec<(usize, usize)>> {
         let Statement::Define {
-            kind,
             name,
             attributes,
             like,
@@ -113,10 +113,7 @@ impl Index {
         else {
             return None;
         };
-        // Other channels read no queue of the script.
-        if !["SDR", "SVR", "SVRCONN", "AMQP"].contains(&kind.type_word()) {
-            return None;
-        }
+        let sent = QueueName::new(attributes.get("XMITQ")?.as_str()?).ok()?;
         let later = |name: &str| {
             let all = self.channels.get(name).into_iter();
             all.flat_map(|it| it.range(definition.saturating_add(1)..))
@@ -133,19 +130,9 @@ impl Index {
             .chain(template_change)
             .map(|(it, _)| *it)
             .min();
-        let sent = attributes
-            .get("XMITQ")
-            .and_then(|it| QueueName::new(it.as_str()?).ok());
-        let is_started = matches!(next_use, Some((_, Statement::StartChannel { .. })));
         let mut emptied = self.emptied.range(definition..end.unwrap_or(usize::MAX));
-        let (last, _) =
-            emptied.rfind(|(_, queue)| sent.as_ref().map_or(is_started, |it| it == *queue))?;
-        // If a queue is emptied in between, the script relies on the deletion.
-        let first = deletion.filter(|it| self.emptied.range(*it..definition).next().is_none());
-        let moved = self
-            .channels
-            .get(name)?
-            .range(first.unwrap_or(definition)..*last);
+        let (last, _) = emptied.rfind(|(_, it)| **it == sent)?;
+        let moved = self.channels.get(name)?.range(definition..*last);
         Some(moved.map(|it| (*it, *last)).collect())
     }
 }
@@ -182,7 +169,7 @@ const fn may_wait(statement: &Statement) -> bool {
     )
 }
 
-/// Unlike a `DEFINE` that only copies it.
+/// Whether a command that names `channel` changes it. A `DEFINE` with `LIKE` only copies it.
 fn changes_channel(statement: &Statement, channel: &str) -> bool {
     if let Statement::Define { name, .. } = statement {
         name == channel || name.starts_with(DEFAULTS)

@@ -244,6 +244,10 @@ impl<'a> Tracker<'a> {
                 && repeats.may_add_route(&self.access, state, queue, it.targets()));
         it.preceding = repeats.count();
         it.senders = repeats.senders(state, queue);
+        if it.intent != Intent::Keep {
+            it.senders
+                .extend(repeats.deleted_senders([self.before, state], queue));
+        }
     }
 
     pub(super) fn has_early_grant(&self, queue: &QueueName) -> bool {

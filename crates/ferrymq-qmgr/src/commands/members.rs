@@ -127,7 +127,9 @@ pub(super) async fn check_unused(
     local: &LocalQueueManager,
     channel: &str,
 ) -> Result<(), ReasonCode> {
-    if ChannelName::new(channel).is_ok_and(|name| local.channels.is_active(&name)) {
+    if let Ok(name) = ChannelName::new(channel)
+        && local.channels.stays_active(&name).await
+    {
         return Err(mqrccf::CHANNEL_IN_USE);
     }
     check_resolved(local, channel).await?;

@@ -11,7 +11,7 @@ use ferrymq_client::admin_wire::{DisplayedObject, RunMqscResponse};
 use ferrymq_client::{COMMANDS_TOGETHER_MAX, ClientError};
 use ferrymq_conversion::text_file::Syntax;
 use ferrymq_mqsc::{
-    Answer, Place, Report, ScriptError, ScriptGuard, ScriptReader, Statement, parse,
+    Answer, Place, Report, RunOrder, ScriptError, ScriptGuard, ScriptReader, Statement, parse,
 };
 use serde::Serialize;
 use serde_json::{Map, Value};
@@ -231,7 +231,7 @@ async fn whole(
         for (command, place) in fed.commands.into_iter().zip(fed.places) {
             let mut next = postponed.pass(command, place, script.upcoming.front());
             if next.is_none() && !only_failures {
-                script.report.remark(postponed::REMARK);
+                script.report.remark(RunOrder::REMARK);
             } else if next.is_none() {
                 script.report.take();
             }

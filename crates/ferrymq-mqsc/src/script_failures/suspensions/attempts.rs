@@ -151,7 +151,7 @@ impl Attempts {
         found.map(Attempt::describe)
     }
 
-    /// As [`Self::cause`], for any queue. Many scripts recreate unchanged channels, so an inactive one counts only for a command that `is_grant` by its own words.
+    /// As [`Self::cause`], for any queue. Many scripts recreate unchanged channels, so an inactive one counts only for a command that `is_grant`: it adds an authority or a route.
     pub(in crate::script_failures) fn any_cause(&self, is_grant: bool) -> Option<String> {
         self.ineffective()
             .find(|it| is_grant || it.outcome != Outcome::Inactive)

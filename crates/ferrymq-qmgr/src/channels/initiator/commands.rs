@@ -1,5 +1,7 @@
 //! The operator's commands for a channel.
 
+use std::time::Duration;
+
 use ferrymq_channel::{ChannelState, ReceiverInput, StopMode, StopStatus};
 use ferrymq_engine::{Failure, Request, Resolution};
 use ferrymq_objects::SenderChannel;
@@ -8,6 +10,9 @@ use ferrymq_types::{ChannelName, QueueManagerName, ReasonCode, mqrccf};
 use super::ChannelInitiator;
 use crate::channels::ping::PingFailure;
 use crate::channels::{Status, events, ping};
+
+/// How long a change waits for a stopped channel to finish its batch.
+const STOP_WAIT: Duration = Duration::from_secs(2);
 
 /// Why a channel command is refused.
 #[derive(Debug, thiserror::Error)]
@@ -131,6 +136,18 @@ impl ChannelInitiator {
         let recorded = self.ask(request).await;
         applications().for_each(|(_, connection)| connection.who.peer.disconnect());
         recorded
+    }
+
+    /// Whether a channel is in use. `STOP CHANNEL` returns before the channel has ended, so this waits briefly for a stopped one.
+    pub(crate) async fn stays_active(&self, name: &ChannelName) -> bool {
+        let started = tokio::time::Instant::now();
+        while self.is_active(name) {
+            if !self.is_stopped(name) || started.elapsed() >= STOP_WAIT {
+                return true;
+            }
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        false
     }
 
     /// Whether `partner` selects a message channel of this name.

@@ -103,6 +103,12 @@ pub(super) async fn run(
     target.take_if(|_| !forecast.missed.is_empty());
     let original = definitions.clone();
     let (mut lines, statements) = judge(from, steps, &mut definitions, &forecast);
+    let mut furthest = 0;
+    for (line, position) in lines.iter_mut().zip(&positions) {
+        line.remarks
+            .extend((*position < furthest).then(|| RunOrder::REMARK.to_owned()));
+        furthest = furthest.max(*position);
+    }
     let mut cancellation = (!forecast.missed.is_empty()).then_some(
         "nothing is imported while a command that controls access fails; correct or remove it",
     );

@@ -4,8 +4,6 @@ use std::collections::VecDeque;
 
 use ferrymq_mqsc::{Place, Report, RunOrder, ScriptError, without_secrets};
 
-pub(super) const REMARK: &str = "Postponed until the script has emptied its queue, because the recreated channel is not stopped.";
-
 type Command = Result<String, ScriptError>;
 
 #[derive(Default)]
