@@ -127,10 +127,11 @@ pub(super) async fn check_unused(
     local: &LocalQueueManager,
     channel: &str,
 ) -> Result<(), ReasonCode> {
-    if let Ok(name) = ChannelName::new(channel)
-        && local.channels.stays_active(&name).await
-    {
-        return Err(mqrccf::CHANNEL_IN_USE);
+    if let Ok(name) = ChannelName::new(channel) {
+        local.channels.wait_if_stopping(&name).await;
+        if local.channels.is_active(&name) {
+            return Err(mqrccf::CHANNEL_IN_USE);
+        }
     }
     check_resolved(local, channel).await?;
     // A dry run closes nothing, so it must foresee this refusal.

@@ -172,6 +172,7 @@ pub(crate) async fn close_sender(
     holder: Holder,
     channel: &ChannelName,
 ) -> Result<(), ReasonCode> {
+    local.channels.wait_if_stopping(channel).await;
     let object = Closable::Sender(channel.clone());
     let holds = hold(queue_managers, local, holder, &object).await;
     let mut closed = local.channels.close_sender(channel);

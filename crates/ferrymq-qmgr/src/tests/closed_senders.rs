@@ -2,6 +2,7 @@
 
 use std::net::TcpListener;
 
+use ferrymq_channel::{StopMode, StopStatus};
 use ferrymq_mqsc::Answer;
 use ferrymq_types::{ChannelName, QueueManagerName, ReasonCode, mqrccf};
 use tokio::time::Instant;
@@ -9,6 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::rig::{MEMBERS, PATIENCE, Rig, put};
 use crate::application::Call;
+use crate::channels::Partner;
 use crate::commands;
 use crate::commands::plan::{Failure, PlanCall};
 use crate::queue_managers::{LocalQueueManager, supervisor};
@@ -253,5 +255,27 @@ async fn regression_a_member_that_closes_no_sender_may_not_delete_one() {
             wanted
         );
     }
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn regression_a_sender_can_be_deleted_straight_after_its_stop() {
+    let rig = Rig::uniform("DEFINE QLOCAL(X) USAGE(XMITQ)").await;
+    let (channels, name) = (
+        member(&rig, "QM1").channels,
+        ChannelName::new("OUT").unwrap(),
+    );
+    let (definition, _partner) = sender("OUT", "SDR", "X");
+    define(&rig, "QM1", &definition).await;
+    define(&rig, "QM1", "START CHANNEL(OUT)").await;
+    let began = Instant::now();
+    while !channels.is_active(&name) {
+        pause(began).await;
+    }
+    let anybody = Partner::default();
+    let stop = channels.stop_channel(&name, StopMode::Force, StopStatus::Stopped, &anybody);
+    // The deletion begins before the sender's task has seen the stop.
+    let (stopped, ()) = tokio::join!(biased; stop, define(&rig, "QM1", "DELETE CHANNEL(OUT)"));
+    stopped.unwrap();
     rig.stop().await;
 }

@@ -11,7 +11,7 @@ use super::ChannelInitiator;
 use crate::channels::ping::PingFailure;
 use crate::channels::{Status, events, ping};
 
-/// How long a change waits for a stopped channel to finish its batch.
+/// How long a deletion waits for a stopped channel to finish its batch.
 const STOP_WAIT: Duration = Duration::from_secs(2);
 
 /// Why a channel command is refused.
@@ -138,16 +138,12 @@ impl ChannelInitiator {
         recorded
     }
 
-    /// Whether a channel is in use. `STOP CHANNEL` returns before the channel has ended, so this waits briefly for a stopped one.
-    pub(crate) async fn stays_active(&self, name: &ChannelName) -> bool {
+    /// Waits briefly if the channel is still ending, because `STOP CHANNEL` returns before that.
+    pub(crate) async fn wait_if_stopping(&self, name: &ChannelName) {
         let started = tokio::time::Instant::now();
-        while self.is_active(name) {
-            if !self.is_stopped(name) || started.elapsed() >= STOP_WAIT {
-                return true;
-            }
+        while self.is_stopped(name) && self.is_active(name) && started.elapsed() < STOP_WAIT {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
-        false
     }
 
     /// Whether `partner` selects a message channel of this name.
