@@ -186,6 +186,8 @@ pub enum ClientRequest {
     WatchPresence(Option<Arc<Presence>>),
     /// Record the presence of another member of the uniform cluster; `None` if it is down. Reply: [`crate::Reply::Done`].
     SetPresence(QueueManagerName, Option<Arc<Presence>>),
+    /// Until this connection ends, a suspended member keeps no message for its own consumers. Reply: [`crate::Reply::Done`].
+    DrainAll,
     /// Record the names of the queue managers that were deleted, and discard the publications that wait for them.
     /// Reply: [`crate::Reply::Done`].
     SetDeleted(BTreeSet<QueueManagerName>),

@@ -629,6 +629,11 @@ impl Engine {
             | ClientRequest::FlushPaused
             | ClientRequest::SendQueue { .. } => Err(ReasonCode::UNEXPECTED_ERROR.into()),
             ClientRequest::HandOver(request) => self.hand_over(step, *request),
+            ClientRequest::DrainAll => {
+                self.redistribution
+                    .drain_all(&self.catalog, &self.queues, connection, step.now);
+                Ok((Position::ZERO, Reply::Done))
+            }
             ClientRequest::SetPresence(member, presence) => {
                 if presence.is_some() && !self.redistribution.is_present(&member) {
                     self.forwarding.note_return(&member);
@@ -699,6 +704,7 @@ impl Engine {
         queue_admin_handler!(self).close_all(step, connection);
         sender_handler!(self).disconnect_channels(connection);
         self.redistribution.note_close(connection, step.now);
+        self.redistribution.end_drain_all(connection, step.now);
         self.connections.forget(connection);
         self.transactions.forget(connection);
         self.journal.forget_operations(connection);

@@ -346,7 +346,7 @@ impl Redistribution {
         if self.is_suspended {
             let defined = (Unbounded, Excluded(ObjectId::new(ID_BIT)));
             let holding = queues.filled(defined).map(|(_, q)| q);
-            let holding = holding.filter(|q| takes_part(catalog, q));
+            let holding = holding.filter(|q| takes_part(catalog, q) && self.drains(q.id()));
             let names = holding.take(DRAINING_QUEUES_MAX).map(|q| q.name().clone());
             presence.draining = names.collect();
         }

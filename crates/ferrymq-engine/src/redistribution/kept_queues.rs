@@ -1,6 +1,6 @@
 //! The queues that a suspended member does not drain yet, because a connection stays there for their messages.
 
-use ferrymq_types::{MessageDescriptor, ObjectId, QueueName, Timestamp};
+use ferrymq_types::{CorrelationId, MessageDescriptor, ObjectId, QueueName, Timestamp};
 
 use super::Redistribution;
 use crate::api::{ConnectionId, ConsumerFilter};
@@ -10,7 +10,10 @@ use crate::entry::Member;
 use crate::limits::{GROUP_REST_WAIT, PRESENCE_INTERVAL, REPLY_WAIT};
 use crate::queues::{Equality, QueueState, Queues};
 use crate::requests::PendingGet;
-use crate::work::{BTreeMap, Bookmark, Page};
+use crate::work::{BTreeMap, BTreeSet, Bookmark, Page};
+
+/// Beyond so many reasons, a new group counts as unfinished for its whole time.
+const REASONS_MAX: usize = 1024;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Reason {
@@ -18,14 +21,16 @@ pub(super) enum Reason {
     ExclusiveInput,
     /// The connection has named it as the reply queue of a request.
     Reply(ConnectionId),
-    /// The connection has got a part of a group from it.
-    Group(ConnectionId),
+    /// The connection has got a part of this group from it; `None` for the groups beyond [`REASONS_MAX`].
+    Group(ConnectionId, Option<CorrelationId>),
 }
 
 /// Every member follows them, because a suspension can come at any time.
 #[derive(Debug, Default)]
 pub(super) struct KeptQueues {
     until: BTreeMap<(ObjectId, Reason), Timestamp>,
+    /// The connections of the hand-overs that let it keep nothing.
+    overridden_by: BTreeSet<ConnectionId>,
 }
 
 /// Where a request expects its reply, and for how long.
@@ -42,17 +47,18 @@ impl KeptQueues {
 
     pub(super) fn contains(&self, queue: ObjectId) -> bool {
         let first = self.until.range((queue, Reason::ExclusiveInput)..).next();
-        first.is_some_and(|((it, _), _)| *it == queue)
+        self.overridden_by.is_empty() && first.is_some_and(|((it, _), _)| *it == queue)
     }
 
     /// Whether a consumer keeps its claim on a suspended member. One that asks for an id may have sent its request through another connection.
     pub(super) fn serves(&self, queue: ObjectId, filter: &ConsumerFilter) -> bool {
-        self.contains(queue)
-            || filter.has_ids()
-            || filter
+        let selected_id = || {
+            filter
                 .parsed_selector()
                 .and_then(|it| Equality::of(it)?.id())
-                .is_some()
+        };
+        self.overridden_by.is_empty()
+            && (self.contains(queue) || filter.has_ids() || selected_id().is_some())
     }
 
     pub(super) fn note_consumer(&mut self, queue: &QueueState) {
@@ -76,7 +82,7 @@ impl KeptQueues {
         let check = |&(queue, reason): &(ObjectId, Reason), until: &Timestamp| {
             let holds = queues.get(queue).is_some_and(|queue| match reason {
                 Reason::ExclusiveInput => queue.exclusive(),
-                Reason::Reply(it) | Reason::Group(it) => connections.application(it).is_some(),
+                Reason::Reply(it) | Reason::Group(it, _) => connections.application(it).is_some(),
             });
             ended.extend((!holds || *until <= now).then_some((queue, reason)));
         };
@@ -134,14 +140,41 @@ impl Redistribution {
     }
 
     pub(super) fn note_group_reader(&mut self, get: &PendingGet, member: Member, now: Timestamp) {
-        let key = (get.queue, Reason::Group(get.connection));
+        let key = |group| (get.queue, Reason::Group(get.connection, group));
+        let (all, own) = (&mut self.kept.until, key(Some(member.group)));
         if !member.last {
-            self.kept
-                .until
-                .insert(key, now.saturating_add(GROUP_REST_WAIT));
+            let has_room = all.len() < REASONS_MAX || all.contains_key(&own);
+            all.insert(
+                if has_room { own } else { key(None) },
+                now.saturating_add(GROUP_REST_WAIT),
+            );
             self.review_within(now, PRESENCE_INTERVAL);
-        } else if let Some(until) = self.kept.until.get_mut(&key) {
+        } else if !self.is_suspended {
+            all.remove(&own);
+        } else if let Some(until) = all.get_mut(&own) {
+            // The next review resumes the drain.
             *until = now;
+        }
+    }
+
+    /// Keeps nothing until [`Self::end_drain_all`].
+    pub(crate) fn drain_all(
+        &mut self,
+        catalog: &Catalog,
+        queues: &Queues,
+        connection: ConnectionId,
+        now: Timestamp,
+    ) {
+        self.kept.overridden_by.insert(connection);
+        self.peers.adopt(catalog, true);
+        self.follow_offers(catalog, queues, now);
+        self.review_soon(now);
+    }
+
+    /// Takes every connection that ends.
+    pub(crate) fn end_drain_all(&mut self, connection: ConnectionId, now: Timestamp) {
+        if self.kept.overridden_by.remove(&connection) {
+            self.review_soon(now);
         }
     }
 }

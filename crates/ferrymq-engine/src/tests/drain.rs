@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use ferrymq_objects::{Action, AttributeValue, ObjectKind};
+use ferrymq_types::MessageDescriptor;
 
 use super::cluster::{Bench, text};
 use super::handles::{self, EXCLUSIVE};
@@ -10,7 +11,7 @@ use super::harness::{C1, C2, correlation, get, put, queue_name};
 use super::redistribution::{bench, bench_with_group, offer, open, pass, presence, select};
 use super::uniform_flow::idle;
 use crate::limits::REPLY_WAIT;
-use crate::{Get, Input, Readiness, Reply, Request, Source};
+use crate::{ClientRequest, ConnectionId, Get, Input, Readiness, Reply, Request, Source};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -173,12 +174,24 @@ fn regression_a_queue_stays_for_a_late_get_until_its_connection_ends() {
 }
 
 #[test]
-fn the_drain_goes_on_after_the_last_message_of_a_group() {
-    let mut bench = bench_with_group();
+fn regression_the_drain_goes_on_only_after_the_last_of_interleaved_groups() {
+    let mut bench = bench();
     connect(&mut bench);
+    for (number, flags) in [
+        (1, MessageDescriptor::FLAG_MSG_IN_GROUP),
+        (2, MessageDescriptor::FLAG_LAST_MSG_IN_GROUP),
+    ] {
+        for group in [1, 2] {
+            let mut part = put("U", "x");
+            part.descriptor.group_id = correlation(group);
+            part.descriptor.message_sequence_number = number;
+            part.descriptor.message_flags = flags;
+            bench.w.put(part);
+        }
+    }
     bench.w.put(put("U", "x"));
     suspend(&mut bench, "QM1");
-    for moved in [0, 1] {
+    for moved in [0, 0, 0, 1] {
         bench.w.get_text("U");
         select(&mut bench, &[], 100);
         pass(&mut bench, SECOND);
@@ -212,4 +225,31 @@ fn regression_a_selector_attracts_messages_only_if_it_asks_for_an_id() {
         });
         assert_eq!(attracts(&mut bench), is_served);
     }
+}
+
+#[test]
+fn regression_a_hand_over_does_not_wait_for_the_reader_of_a_kept_queue() {
+    let (mut bench, hand_over) = (bench(), ConnectionId(77));
+    request(&mut bench, "U", None);
+    read(&mut bench);
+    suspend(&mut bench, "QM1");
+    bench.w.put(put("U", "x"));
+    select(&mut bench, &[], 100);
+    assert!(
+        attracts(&mut bench)
+            && presence(&mut bench)
+                .draining
+                .iter()
+                .all(|it| it.as_str() != "U")
+    );
+    bench
+        .w
+        .done(hand_over, Request::Client(ClientRequest::DrainAll));
+    assert!(!attracts(&mut bench));
+    assert_eq!(bench.waiting(), [1, 0, 0]);
+    bench.w.disconnect(hand_over);
+    assert!(
+        attracts(&mut bench),
+        "a failed hand-over has no lasting effect"
+    );
 }

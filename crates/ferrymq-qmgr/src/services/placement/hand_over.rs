@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use ferrymq_engine::{Failure, QueueStatistics};
+use ferrymq_engine::{ClientRequest, Failure, QueueStatistics, Request};
 use ferrymq_mqsc::Command;
 use ferrymq_objects::{Queue, QueueManager, RETAINED_QUEUE, Usage};
 use ferrymq_types::{HomeKey, QueueManagerName, QueueName, ReasonCode};
@@ -33,6 +33,9 @@ const SEND_AFTER: Duration = Duration::from_secs(1);
 
 /// When nothing has left for this long and no message remains, the clients that may reconnect elsewhere are disconnected.
 const DISCONNECT_AFTER: Duration = Duration::from_secs(10);
+
+/// How long the member keeps messages for its own requesters and readers. Their gets count as progress, so a slow one could prolong a hand-over for hours.
+const KEEP_MAX: Duration = Duration::from_secs(10);
 
 /// How long one round sends from a queue.
 const SEND_MAX: Duration = Duration::from_secs(5);
@@ -80,7 +83,11 @@ impl PlacementService {
         }
         let (mut least, mut progress_at) = (u64::MAX, Instant::now());
         let (mut sent_at, mut problem, mut clients) = (progress_at, None, Clients::default());
+        let (drain, mut keeps_since) = (local.handle.connect(), Some(progress_at));
         while let Some(obstacles) = self.delete_if_unused(local, heir.as_ref()).await? {
+            if keeps_since.take_if(|it| it.elapsed() >= KEEP_MAX).is_some() {
+                drain.tell(Request::Client(ClientRequest::DrainAll));
+            }
             let left = obstacles.iter().map(|obstacle| obstacle.count).sum();
             if left < least {
                 (least, progress_at) = (left, Instant::now());
