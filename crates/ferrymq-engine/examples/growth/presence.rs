@@ -29,6 +29,9 @@ pub(crate) fn exchange(rig: &mut Rig) {
         rig.step(PAGES, Input::ChannelChanged { channel, health });
         rig.run_for(PAGES, PERIOD);
     }
+    rig.cool();
+    rig.client(ClientRequest::DrainAll);
+    rig.run_for(PAGES, PERIOD);
     set(rig, None);
     rig.tick();
 }

@@ -115,7 +115,7 @@ mod tests {
     const WAITS: &str = "
         amqp/driver::poll_move amqp/driver::poll_pause amqp/repeats::search amqp/wire::close amqp/wire::new
         application/session::ask autoconfig/runner::pause backup/freshness::catch_up_replica backup/mod::pace
-        backup/participant::pin backup/prepared::keep channels/locator::until_active
+        backup/participant::pin backup/prepared::keep channels/initiator/commands::wait_if_stopping channels/locator::until_active
         channels/receiver_task::memory_poll channels/receiver_task::next channels/requester_task::run
         channels/saved_state::keep_current channels/saved_state::shut_down channels/sender_task::reached
         queue_managers/closed_objects::close_in_engine queue_managers/closed_objects::start_timer dynamic_queues::before_creation
