@@ -201,22 +201,17 @@ fn count_lasting_refusals(
             is_refused(&mut node, &[], &script, Guard::Startup),
             "at startup: {script}"
         );
-        // With messages on other members, a sender is not even readdressed.
-        if failure.starts_with('^')
-            && run(before, &script, Guard::Whole)
-                .withheld
-                .contains(&head.matches(';').count())
-        {
-            continue;
-        }
         let mut node = Node::new(before);
         run_on(&mut node, &[], &head, Guard::None);
         node.stopped = crate::treated_as_stopped(
             (before.queue_manager(), &BTreeSet::new()),
             (node.state.queue_manager(), &node.stopped),
         );
-        assert!(
+        // Messages on other members refuse a sender's START only along with its new partner, which is set by now.
+        let may_start = failure.starts_with('^') && resume == "START CHANNEL(OUT)";
+        assert_eq!(
             is_refused(&mut node, &commands(&head), &tail, Guard::Running),
+            !may_start,
             "late export: {script}"
         );
         let (objects, script, queue) = (

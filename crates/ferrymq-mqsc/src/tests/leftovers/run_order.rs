@@ -83,24 +83,21 @@ fn regression_a_stopped_channel_is_recreated_after_its_queue_is_emptied() {
 
 #[test]
 fn regression_no_run_starts_the_new_sender_if_its_queue_is_not_emptied() {
-    for (setup, written, expected) in [
-        ("q", "sdnfg", "n"),
-        ("q", "sdnkg", "dng"),
-        ("o", "sdnkg", "dng"),
-        ("dns", "sdnfg", "n"),
+    // Where only the DEFINE is refused, the START of the deleted channel fails by itself.
+    for (setup, written, runs) in [
+        ("q", "sdnfg", ["n", "n"]),
+        ("q", "sdnkg", ["dng", "dng"]),
+        ("o", "sdnkg", ["dng", "dng"]),
+        ("dns", "sdnfg", ["ng", "n"]),
     ] {
         for guard in [Guard::Whole, Guard::Running] {
             let (mut node, order) = (Node::new(&base()), arranged(written));
             run_on(&mut node, &[], &script(setup), Guard::None);
-            for _run in 0..2 {
+            for expected in runs {
                 let withheld = run_on(&mut node, &[], &script(&order), guard).withheld;
                 let refused =
                     String::from_iter(withheld.iter().filter_map(|it| order.chars().nth(*it)));
-                // The START of a deleted channel fails by itself.
-                assert!(
-                    refused.starts_with(expected),
-                    "{setup} {written}: {refused}"
-                );
+                assert_eq!(refused, expected, "{setup} {written}");
             }
         }
     }
