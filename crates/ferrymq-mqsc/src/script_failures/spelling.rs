@@ -19,21 +19,25 @@ pub(super) fn words(command: &str) -> Vec<String> {
         }
         // An open quote takes in the rest of the command.
         if !is_quoted || command.ends_with(part) {
-            words.extend(found.flat_map(split_keyword));
+            words.extend(found.flat_map(|word| split_keyword(word, part)));
         }
     }
     words
 }
 
-/// Splits `GET:DISABLED`, but not a name such as `ORDERS:EU`.
-fn split_keyword(word: &str) -> Vec<String> {
+/// Splits `GET:DISABLED`, but not a name such as `ORDERS:EU`, or a value in `text` such as that of `QL(QUEUE:EU)`.
+fn split_keyword(word: &str, text: &str) -> Vec<String> {
     const KEYWORDS: &str =
         "AUTHRMV CHANNEL CHL GET MAXINST MAXINSTC QA QALIAS QL QLOCAL QUEUE TOQLOCAL TYPE USERSRC";
-    let word = word.to_ascii_uppercase();
-    let has_keyword = word
+    let is_value = || {
+        text.split_once(&format!("({word})"))
+            .is_some_and(|(before, _)| before.ends_with(char::is_alphabetic))
+    };
+    let upper = word.to_ascii_uppercase();
+    let has_keyword = upper
         .split_once(':')
         .is_some_and(|(first, _)| KEYWORDS.split(' ').any(|it| it == first));
-    let parts = word.splitn(if has_keyword { 2 } else { 1 }, ':');
+    let parts = upper.splitn(if has_keyword && !is_value() { 2 } else { 1 }, ':');
     parts
         .filter(|it| !it.is_empty())
         .map(str::to_owned)
@@ -45,4 +49,17 @@ pub(super) fn is_like(word: &str, meant: &[&str]) -> bool {
     meant
         .iter()
         .any(|it| strsim::damerau_levenshtein(&word.to_ascii_uppercase(), it) <= 1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::words;
+
+    #[test]
+    fn regression_a_name_that_begins_like_a_keyword_keeps_its_colon() {
+        assert_eq!(
+            words("alter ql(queue:eu) (get:disabled)"),
+            ["ALTER", "QL", "QUEUE:EU", "GET", "DISABLED"]
+        );
+    }
 }
