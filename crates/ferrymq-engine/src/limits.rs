@@ -191,6 +191,15 @@ pub(crate) const REPLY_WAIT: Duration = Duration::from_secs(60);
 /// How long they wait for the next message of a group.
 pub(crate) const GROUP_REST_WAIT: Duration = Duration::from_secs(600);
 
+/// How long a consumer has to leave a suspended member before it attracts messages.
+pub(crate) const LEAVE_WAIT: Duration = Duration::from_secs(2);
+
+/// Messages that a queue of a suspended member accepts from each other member at a time.
+pub(crate) const SUSPENDED_ROOM: u32 = 16;
+
+/// How long the first message of a backlog must wait before consumers on a suspended member get a share.
+pub(crate) const BACKLOG_STALL: Duration = Duration::from_secs(10);
+
 /// How long a get that does not wait counts as a consumer.
 pub(crate) const POLLING_PERIOD: Duration = Duration::from_secs(3);
 

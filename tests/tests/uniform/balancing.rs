@@ -98,7 +98,7 @@ impl Site {
     }
 }
 
-/// A message that stays on `QM1` although that is suspended.
+/// A put that names `QM1`.
 fn bound_to_first(queue: &str) -> wire::PutRequest {
     wire::PutRequest {
         object_queue_manager: "QM1".into(),
@@ -334,4 +334,36 @@ async fn a_client_keeps_its_peer_name_and_its_group_and_reconnects_beyond_its_ta
     site.nodes.define(1, "START CHANNEL(APP.SVRCONN)").await;
     site.nodes.kill(2);
     site.wait_for_counts("free", &[1]).await;
+}
+
+#[tokio::test]
+async fn regression_a_transaction_on_a_suspended_member_gets_the_messages_that_it_waits_for() {
+    let site = Site::start(2).await;
+    let (batcher, producer) = (site.connect("batcher").await, site.nodes.client(2).await);
+    let wait = || Get::queue("WORK").wait(PATIENCE);
+    batcher.put(Put::queue("WORK")).await.unwrap();
+    let mut transaction = batcher.transaction();
+    transaction.get(wait()).await.unwrap().unwrap();
+    site.resume(2).await;
+    site.suspend(1).await;
+    site.wait_for_reason("batcher", "INTRANS").await;
+
+    let mut ids = Vec::new();
+    for _ in 0..50 {
+        ids.push(
+            producer
+                .put(Put::queue("WORK").into())
+                .await
+                .unwrap()
+                .message_id,
+        );
+    }
+    for id in &ids[..40] {
+        let message = transaction.get(wait()).await.unwrap().unwrap();
+        assert_eq!(message.descriptor.unwrap().message_id, id);
+    }
+    transaction.commit().await.unwrap();
+    site.wait_for_counts("batcher", &[0, 1]).await;
+    site.nodes.wait_depth(1, "WORK", 0).await;
+    site.nodes.wait_depth(2, "WORK", 10).await;
 }

@@ -30,7 +30,7 @@ pub(super) struct Adoption {
     queues: Option<Bookmark<QueueName>>,
     /// Whether that pass also brings new policies or rules.
     has_policies: bool,
-    /// After a change of `UNICLUS`.
+    /// After a change of `UNICLUS`, or a suspension.
     waiting_gets: Option<Bookmark<RequestId>>,
     /// Whether the messages of a queue move depends on whether there are homes.
     moving_queues: Option<Bookmark<QueueName>>,
@@ -55,7 +55,7 @@ impl Adoption {
             self.queues = Some(Bookmark::default());
             self.has_policies |= has_policies;
         }
-        if old.uniform_cluster() != new.uniform_cluster() {
+        if old.uniform_cluster() != new.uniform_cluster() || old.suspended != new.suspended {
             self.waiting_gets = Some(Bookmark::default());
         }
         let has_topics =

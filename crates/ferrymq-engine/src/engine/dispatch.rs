@@ -629,6 +629,10 @@ impl Engine {
             | ClientRequest::FlushPaused
             | ClientRequest::SendQueue { .. } => Err(ReasonCode::UNEXPECTED_ERROR.into()),
             ClientRequest::HandOver(request) => self.hand_over(step, *request),
+            ClientRequest::Leaving => {
+                self.redistribution.note_leaving(connection, step.now);
+                Ok((Position::ZERO, Reply::Done))
+            }
             ClientRequest::DrainAll => {
                 self.redistribution
                     .drain_all(&self.catalog, &self.queues, connection, step.now);
@@ -704,7 +708,7 @@ impl Engine {
         queue_admin_handler!(self).close_all(step, connection);
         sender_handler!(self).disconnect_channels(connection);
         self.redistribution.note_close(connection, step.now);
-        self.redistribution.end_drain_all(connection, step.now);
+        self.redistribution.note_disconnect(connection, step.now);
         self.connections.forget(connection);
         self.transactions.forget(connection);
         self.journal.forget_operations(connection);

@@ -57,7 +57,7 @@ use purges::Purges;
 use refiling::Refiling;
 use targets::Targets;
 
-pub(crate) use criteria::{Reach, Wanted};
+pub(crate) use criteria::{JmsId, Reach, Wanted};
 pub(crate) use dead_groups::{Attended, Attention, HEADERLESS, Known, OverdueBookmark};
 pub(crate) use definitions::Undefined;
 pub(crate) use dump::{MessageBookmark, dump_item};

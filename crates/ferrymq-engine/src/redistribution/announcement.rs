@@ -6,11 +6,13 @@ use std::sync::Arc;
 use ferrymq_objects::{Enabled, Usage};
 use ferrymq_types::{ClusterName, ObjectId, Position, QueueName, ReasonCode, Timestamp};
 
+use super::remaining::readiness_of;
 use super::{Redistribution, serves_waiting, takes_part};
 use crate::api::{ClientReply, ConsumerFilter, Offer, Presence, Readiness, Reply, RequestId, Step};
 use crate::catalog::{Catalog, ID_BIT};
 use crate::limits::{
-    DRAINING_QUEUES_MAX, FULL_QUEUES_MAX, MOVE_HEADROOM, PRESENCE_FILTER_BYTES_MAX,
+    DRAINING_QUEUES_MAX, FULL_QUEUES_MAX, MOVE_HEADROOM, MOVE_STALL, PRESENCE_FILTER_BYTES_MAX,
+    SUSPENDED_ROOM,
 };
 use crate::queues::{QueueState, Queues};
 use crate::work::{BTreeMap, BTreeSet, Bookmark, Page};
@@ -77,10 +79,6 @@ impl Draft {
         }
     }
 
-    pub(super) fn has_queue(&self, queue: ObjectId) -> bool {
-        self.wanted.contains_key(&queue)
-    }
-
     pub(super) fn has(&self, queue: ObjectId, filter: &ConsumerFilter) -> bool {
         self.wanted
             .get(&queue)
@@ -132,12 +130,13 @@ impl Announcement {
         arrivals.saturating_mul(2) >= offer.room
     }
 
-    /// Keeps the previous grant while it is roughly right, so that steady traffic announces nothing.
-    fn grant(&mut self, queue: &QueueName, room: u32, offer: &mut Offer) {
+    /// Keeps the previous grant while it is roughly right, so that steady traffic announces nothing, unless it `renews` it.
+    fn grant(&mut self, queue: &QueueName, room: u32, renews: bool, offer: &mut Offer) {
         let before = self.current.as_ref().and_then(|p| p.offers.get(queue));
         let arrivals = self.arrivals.get(queue).copied().unwrap_or(0);
         let holds = |before: &&Offer| {
-            arrivals.saturating_mul(2) < before.room
+            !renews
+                && arrivals.saturating_mul(2) < before.room
                 && before.room < room.saturating_mul(2)
                 && room < before.room.saturating_mul(2)
         };
@@ -284,8 +283,17 @@ impl Redistribution {
                 }
             }
             draft.has_messages |= queue.depth() > 0;
-            if let room @ 1.. = room_of(queue, offer) {
-                self.announcement.grant(queue.name(), room, offer);
+            let (mut room, mut renews) = (room_of(queue, offer), false);
+            if self.is_suspended {
+                room = room.min(SUSPENDED_ROOM);
+                // A sender deducts its unconfirmed messages from a new grant, which can leave nothing of so small a one.
+                renews = self.sharing.has_arrival_within(id, MOVE_STALL, now);
+                for (filter, readiness) in &mut offer.consumers {
+                    *readiness = readiness_of(&self.kept, id, filter, *readiness);
+                }
+            }
+            if room > 0 {
+                self.announcement.grant(queue.name(), room, renews, offer);
                 draft.has_news |= self.announcement.offer(queue.name()) != Some(&*offer);
                 draft
                     .granted

@@ -10,18 +10,19 @@ use ferrymq_types::{ObjectId, Timestamp};
 
 use super::Claim;
 use super::filters::Filters;
+use super::sharing::is_within;
 use crate::api::{ConnectionId, ConsumerFilter, HandleId, MatchIds, Readiness, RequestId};
 use crate::connections::Connections;
 use crate::limits::{INTERESTS_MAX, MOVE_REST, POLLING_PERIOD, PRESENCE_INTERVAL};
 use crate::queues::{Reach, Wanted};
-use crate::requests::{PendingGet, Requests};
+use crate::requests::{Pending, PendingGet, Requests};
 use crate::work::{BTreeMap, Bookmark, Page, Rest};
 
 #[derive(Debug, Default)]
 pub(super) struct Demand {
     interests: BTreeMap<ObjectId, Filters<Interest>>,
     handles: BTreeMap<(ConnectionId, HandleId), (ObjectId, ConsumerFilter)>,
-    /// Waiting gets that no entry of `handles` covers.
+    /// Waiting gets that no entry of `handles` covers; on a suspended member, all.
     waits: BTreeMap<RequestId, (ObjectId, ConsumerFilter)>,
 }
 
@@ -64,9 +65,52 @@ struct Interest {
     /// The readiness by which it keeps messages here; never lower than the announced one.
     keeps: Readiness,
     is_reviewed: bool,
+    unserved: Option<Unserved>,
+}
+
+/// The gets of an interest that have found nothing on a suspended member.
+#[derive(Debug, Clone, Copy)]
+struct Unserved {
+    /// That of the latest one.
+    connection: ConnectionId,
+    /// The current review has seen one wait.
+    is_waiting: bool,
+    /// When one last ended without a message, unless a message has arrived since.
+    ended: Option<Timestamp>,
+}
+
+/// Consumers that lack a message now on a suspended member.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Misses {
+    pub(super) connection: ConnectionId,
+    /// Their first get.
+    pub(super) since: Timestamp,
+    /// A get waits, or they poll again and again.
+    pub(super) are_ongoing: bool,
 }
 
 impl Interest {
+    fn note_unserved(&mut self, connection: ConnectionId) -> &mut Unserved {
+        let unserved = self.unserved.get_or_insert(Unserved {
+            connection,
+            is_waiting: false,
+            ended: None,
+        });
+        unserved.connection = connection;
+        unserved
+    }
+
+    fn take_misses(&mut self, now: Timestamp) -> Option<Misses> {
+        let unserved = self.unserved.as_mut()?;
+        let is_waiting = std::mem::take(&mut unserved.is_waiting);
+        let lacks = is_waiting || is_within(unserved.ended, POLLING_PERIOD, now);
+        lacks.then_some(Misses {
+            connection: unserved.connection,
+            since: self.since,
+            are_ongoing: is_waiting || self.keeps_missing,
+        })
+    }
+
     fn announces(&self, now: Timestamp) -> Option<Readiness> {
         if self.holders > 0 {
             Some(Readiness::Waiting)
@@ -156,16 +200,17 @@ impl Demand {
         get.walk.is_none()
     }
 
-    /// Returns whether the other members should hear of it at once.
+    /// Returns whether the other members should hear of it at once. On a suspended member, `counts` tells whether the get counts in [`Misses`].
     pub(super) fn note_miss(
         &mut self,
         get: &PendingGet,
         waiting: Option<RequestId>,
+        counts: Option<impl Fn(&ConsumerFilter) -> bool>,
         now: Timestamp,
     ) -> bool {
         let by_id = has_ids(&get.wanted) || later_number(get).is_some();
-        let is_known =
-            |id| (!by_id && get.get.source.handle().is_some()) || self.waits.contains_key(&id);
+        let is_covered = !by_id && get.get.source.handle().is_some() && counts.is_none();
+        let is_known = |id| is_covered || self.waits.contains_key(&id);
         if !is_consumer(get) || waiting.is_some_and(is_known) {
             return false;
         }
@@ -173,7 +218,11 @@ impl Demand {
         let Some(interest) = self.interest(get.queue, &filter, now) else {
             return false;
         };
-        let is_new = filter.is_any() && interest.announces(now).is_none();
+        let counts = counts.is_some_and(|counts| counts(&filter));
+        let is_new = counts || (filter.is_any() && interest.announces(now).is_none());
+        if counts && waiting.is_none() {
+            interest.note_unserved(get.connection).ended = Some(now);
+        }
         // A requester that gets its reply asks for that id no more.
         if !by_id || waiting.is_none() {
             interest.keeps_missing =
@@ -185,6 +234,23 @@ impl Demand {
             self.waits.insert(id, (get.queue, filter));
         }
         is_new
+    }
+
+    /// A message has arrived on a suspended member. Returns a connection that has lacked it.
+    pub(super) fn note_arrival(
+        &mut self,
+        queue: ObjectId,
+        message: &QueuedFields<'_>,
+    ) -> Option<ConnectionId> {
+        let interests = self.interests.get_mut(&queue)?;
+        let mut connection = None;
+        for filter in Vec::from_iter(interests.matching(message).map(|it| it.0.clone())) {
+            if let Some(unserved) = &mut interests.get_mut(&filter)?.unserved {
+                unserved.ended = None;
+                connection = Some(unserved.connection);
+            }
+        }
+        connection
     }
 
     /// The interest of a get that is made now; `None` if the queue has too many.
@@ -208,6 +274,7 @@ impl Demand {
             keeps_missing: false,
             keeps: Readiness::Waiting,
             is_reviewed: false,
+            unserved: None,
         });
         interest.used = now;
         interest.is_reviewed &= interest.keeps == Readiness::Waiting;
@@ -216,12 +283,14 @@ impl Demand {
     }
 
     /// Forgets the handles and waiting gets that have gone. Returns whether it has seen all.
+    /// `counts` tells which waiting gets count in [`Misses`].
     pub(super) fn review_holders(
         &mut self,
         connections: &Connections,
         requests: &Requests,
         (page, review): (&mut Page, &mut DemandReview),
         now: Timestamp,
+        counts: impl Fn((ObjectId, &ConsumerFilter), ConnectionId) -> bool,
     ) -> bool {
         let (mut closed, mut ended) = (Vec::new(), Vec::new());
         let is_complete = page.visit(
@@ -238,9 +307,20 @@ impl Demand {
         ) && page.visit(
             &mut review.waits,
             |rest| self.waits.range(rest),
-            |id, _| match requests.get(*id) {
-                Some(_) => review.is_unsettled = true,
-                None => ended.push(*id),
+            |id, (queue, filter)| {
+                let Some(pending) = requests.get(*id) else {
+                    return ended.push(*id);
+                };
+                review.is_unsettled = true;
+                if let Pending::Get(get) = pending
+                    && counts((*queue, filter), get.connection)
+                    && let Some(interest) = self
+                        .interests
+                        .get_mut(queue)
+                        .and_then(|all| all.get_mut(filter))
+                {
+                    interest.note_unserved(get.connection).is_waiting = true;
+                }
             },
         );
         let closed = closed.iter().filter_map(|key| self.handles.remove(key));
@@ -263,7 +343,7 @@ impl Demand {
         &mut self,
         (page, review): (&mut Page, &mut DemandReview),
         now: Timestamp,
-        mut announce: impl FnMut(ObjectId, &ConsumerFilter, Readiness),
+        mut announce: impl FnMut(ObjectId, &ConsumerFilter, Readiness, Option<Misses>),
     ) -> bool {
         let mut over = Vec::new();
         let mut check = |queue: ObjectId, filter: &ConsumerFilter, interest: &mut Interest| {
@@ -282,12 +362,14 @@ impl Demand {
             };
             (interest.keeps, interest.is_reviewed) = (keeps, true);
             let is_young = now.since(interest.since) < PRESENCE_INTERVAL;
-            review.is_unsettled |= interest.holders == 0 || interest.polls(now) || is_young;
+            let misses = interest.take_misses(now);
+            review.is_unsettled |=
+                misses.is_some() || interest.holders == 0 || interest.polls(now) || is_young;
             // Most requesters have their reply before an announcement is worth it.
             if let Some(readiness) = interest.announces(now)
                 && (filter.is_any() || !is_young)
             {
-                announce(queue, filter, readiness);
+                announce(queue, filter, readiness, misses);
             }
         };
         let interests = &mut self.interests;
@@ -351,16 +433,10 @@ impl Demand {
     }
 
     /// The strongest claim of a consumer on a message.
-    pub(super) fn claim(
-        &self,
-        queue: ObjectId,
-        message: &QueuedFields<'_>,
-        is_served: impl Fn(&ConsumerFilter) -> bool,
-    ) -> Option<Claim> {
+    pub(super) fn claim(&self, queue: ObjectId, message: &QueuedFields<'_>) -> Option<Claim> {
         self.interests
             .get(&queue)?
             .matching(message)
-            .filter(|(filter, _)| is_served(filter))
             .map(|(filter, interest)| Claim::of(filter, interest.keeps))
             .max()
     }

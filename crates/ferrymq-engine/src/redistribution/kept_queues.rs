@@ -3,12 +3,12 @@
 use ferrymq_types::{CorrelationId, MessageDescriptor, ObjectId, QueueName, Timestamp};
 
 use super::Redistribution;
-use crate::api::{ConnectionId, ConsumerFilter};
+use crate::api::ConnectionId;
 use crate::catalog::Catalog;
 use crate::connections::Connections;
 use crate::entry::Member;
 use crate::limits::{GROUP_REST_WAIT, PRESENCE_INTERVAL, REPLY_WAIT};
-use crate::queues::{Equality, QueueState, Queues};
+use crate::queues::{QueueState, Queues};
 use crate::requests::PendingGet;
 use crate::work::{BTreeMap, BTreeSet, Bookmark, Page};
 
@@ -29,7 +29,7 @@ pub(super) enum Reason {
 #[derive(Debug, Default)]
 pub(super) struct KeptQueues {
     until: BTreeMap<(ObjectId, Reason), Timestamp>,
-    /// The connections of the hand-overs that let it keep nothing.
+    /// The connections of the hand-overs that let it keep no queue.
     overridden_by: BTreeSet<ConnectionId>,
 }
 
@@ -50,15 +50,10 @@ impl KeptQueues {
         self.overridden_by.is_empty() && first.is_some_and(|((it, _), _)| *it == queue)
     }
 
-    /// Whether a consumer keeps its claim on a suspended member. One that asks for an id may have sent its request through another connection.
-    pub(super) fn serves(&self, queue: ObjectId, filter: &ConsumerFilter) -> bool {
-        let selected_id = || {
-            filter
-                .parsed_selector()
-                .and_then(|it| Equality::of(it)?.id())
-        };
-        self.overridden_by.is_empty()
-            && (self.contains(queue) || filter.has_ids() || selected_id().is_some())
+    /// Whether a connection expects a reply there. A hand-over does not change that.
+    pub(super) fn is_reply_queue(&self, queue: ObjectId) -> bool {
+        let key = |id| (queue, Reason::Reply(ConnectionId(id)));
+        self.until.range(key(0)..=key(u64::MAX)).next().is_some()
     }
 
     pub(super) fn note_consumer(&mut self, queue: &QueueState) {
@@ -157,7 +152,7 @@ impl Redistribution {
         }
     }
 
-    /// Keeps nothing until [`Self::end_drain_all`].
+    /// Keeps no queue until [`Self::end_drain_all`].
     pub(crate) fn drain_all(
         &mut self,
         catalog: &Catalog,
@@ -171,8 +166,7 @@ impl Redistribution {
         self.review_soon(now);
     }
 
-    /// Takes every connection that ends.
-    pub(crate) fn end_drain_all(&mut self, connection: ConnectionId, now: Timestamp) {
+    pub(super) fn end_drain_all(&mut self, connection: ConnectionId, now: Timestamp) {
         if self.kept.overridden_by.remove(&connection) {
             self.review_soon(now);
         }

@@ -6,7 +6,8 @@
 //!   stronger claim than the one by which it keeps messages. So claims move no message twice while the consumers stay the same.
 //! - Between equal claims a message moves only from busy consumers to an idle one, which then takes at least one message.
 //!   A new one may also move once to a slow consumer whose turn it is.
-//! - A suspended member passes on all that can move, except its [`KeptQueues`] and what its consumers ask for by id.
+//! - A suspended member passes on all that can move, except what its consumers have attracted or ask for by id, and its
+//!   [`KeptQueues`] until a hand-over overrides them. It announces only the consumers whose gets find nothing.
 //! - A queue whose own consumers take every message in time has no scan.
 //! - A recalled message returns to its place. From the first one until the last, its member is sent nothing.
 //! - Nothing here survives a restart.
@@ -19,6 +20,7 @@ mod kept_queues;
 mod pauses;
 mod peers;
 mod prefetch;
+mod remaining;
 mod review;
 mod room;
 mod scan;
@@ -39,7 +41,7 @@ use crate::limits::{
     MOVE_REST, MOVE_WINDOW, PRESENCE_DELAY, PRESENCE_INTERVAL, SELECTION_ROWS_MAX,
     SELECTIONS_STEP_MAX, SHARE_PATIENCE,
 };
-use crate::queues::{QueueState, Queues, Woken};
+use crate::queues::{Equality, JmsId, QueueState, Queues, Woken};
 use crate::requests::PendingGet;
 use crate::work::{BTreeMap, BTreeSet, Bookmark, Page};
 use announcement::Announcement;
@@ -47,6 +49,7 @@ use demand::Demand;
 use kept_queues::KeptQueues;
 use pauses::Pauses;
 use peers::Peers;
+use remaining::Remaining;
 use review::{Former, Review};
 use scan::Scans;
 use sharing::Sharing;
@@ -63,6 +66,7 @@ pub(crate) struct Redistribution {
     is_suspended: bool,
     demand: Demand,
     kept: KeptQueues,
+    remaining: Remaining,
     announcement: Announcement,
     peers: Peers,
     pauses: Pauses,
@@ -109,6 +113,11 @@ impl Claim {
             readiness,
         }
     }
+}
+
+/// The message id or correlation id that a selector asks for.
+fn selected_id(filter: &ConsumerFilter) -> Option<(JmsId, [u32; 2])> {
+    Equality::of(filter.parsed_selector()?)?.id()
 }
 
 /// Whether a queue exchanges messages with the queues of its name on other members.
@@ -217,7 +226,11 @@ impl Redistribution {
         now: Timestamp,
     ) {
         if self.is_member() {
-            let is_new = self.demand.note_miss(get, waiting, now)
+            let counts = self.is_suspended.then_some(|filter: &ConsumerFilter| {
+                self.remaining
+                    .counts(&self.kept, (get.queue, filter), get.connection, now)
+            });
+            let is_new = self.demand.note_miss(get, waiting, counts, now)
                 || (demand::takes_any_match(get)
                     && self.sharing.is_news(get.queue, waiting.is_some()));
             self.review_demand(is_new, now);
@@ -255,8 +268,17 @@ impl Redistribution {
         wish: &Wish<'_>,
         now: Timestamp,
     ) {
+        if self.is_suspended
+            && let Some(connection) = self.demand.note_arrival(queue.id(), &wish.message)
+        {
+            self.remaining
+                .note_arrival((queue.id(), sequence), connection);
+        }
         // The sender's knowledge was out of date, and ours may be too.
-        if self.claim_here(queue.id(), wish).is_none() {
+        if self
+            .claim_here(queue.id(), wish, self.is_drained(queue.id(), [sequence]))
+            .is_none()
+        {
             self.rests.insert(queue.id(), now.saturating_add(MOVE_REST));
         }
         let needs_grant = self.announcement.note_arrival(queue.name());
@@ -272,10 +294,25 @@ impl Redistribution {
         }
     }
 
-    /// The claim by which this member keeps a message.
-    pub(crate) fn claim_here(&self, queue: ObjectId, wish: &Wish<'_>) -> Option<Claim> {
-        let is_served = |it: &ConsumerFilter| !self.is_suspended || self.kept.serves(queue, it);
-        self.demand.claim(queue, &wish.message, is_served)
+    /// Whether these messages, which move together, must leave a suspended member.
+    pub(crate) fn is_drained(
+        &self,
+        queue: ObjectId,
+        messages: impl IntoIterator<Item = Sequence>,
+    ) -> bool {
+        let is_attracted = |sequence| self.remaining.has_attracted((queue, sequence));
+        self.drains(queue) && !messages.into_iter().any(is_attracted)
+    }
+
+    /// The claim by which this member keeps a message. Only a get by id keeps one that [`Self::is_drained`].
+    pub(crate) fn claim_here(
+        &self,
+        queue: ObjectId,
+        wish: &Wish<'_>,
+        is_drained: bool,
+    ) -> Option<Claim> {
+        let claim = self.demand.claim(queue, &wish.message);
+        claim.filter(|it| it.by_id || !is_drained)
     }
 
     /// Messages that a scan judges in one turn: fewer beside many selectors that no index can rule out.

@@ -13,12 +13,12 @@ use super::kept_queues::Reason;
 use super::peers::{Changed, Peers};
 use super::scan::{Purpose, ScanReview};
 use super::sharing::{Sharing, SharingReview, is_within};
-use super::{Redistribution, serves_waiting};
+use super::{Redistribution, selected_id, serves_waiting};
 use crate::api::{Presence, RequestId, Step};
 use crate::catalog::Catalog;
 use crate::connections::Connections;
 use crate::limits::{MOVE_REST, PRESENCE_INTERVAL};
-use crate::queues::{Equality, Queues, Wanted};
+use crate::queues::{Queues, Wanted};
 use crate::requests::{Pending, Requests};
 use crate::routes::Routes;
 use crate::transactions::Transactions;
@@ -33,6 +33,7 @@ pub(super) struct Review {
     demand: DemandReview,
     knows_demand: bool,
     kept: Bookmark<(ObjectId, Reason)>,
+    attracted: Bookmark<(ObjectId, Sequence)>,
     scans: ScanReview,
     sharing: SharingReview,
     draft: Draft,
@@ -54,7 +55,7 @@ enum Cause {
 }
 
 impl Redistribution {
-    /// Follows the definitions of some queues. After a join, [`Self::note_waiting_gets`] must follow.
+    /// Follows the definitions of some queues. After a join or a suspension, [`Self::note_waiting_gets`] must follow.
     pub(crate) fn adopt(
         &mut self,
         catalog: &Catalog,
@@ -66,6 +67,9 @@ impl Redistribution {
         let cluster = attributes.uniform_cluster();
         let was_suspended = self.is_suspended;
         self.is_suspended = (cluster.as_ref()).is_some_and(|c| attributes.suspended.contains(c));
+        if self.is_suspended && !was_suspended {
+            self.remaining.note_suspension(now);
+        }
         if cluster != self.cluster {
             self.cluster = cluster;
             self.former = Some(Box::new((
@@ -98,7 +102,7 @@ impl Redistribution {
         self.review_soon(now);
     }
 
-    /// Notes a page of the gets that began before a join. Returns whether it was the last.
+    /// Notes a page of the gets that began before a join or a suspension. Returns whether it was the last.
     pub(crate) fn note_waiting_gets(
         &mut self,
         requests: &Requests,
@@ -175,15 +179,13 @@ impl Redistribution {
                 requests,
                 (&mut *page, &mut review.demand),
                 now,
+                |consumer, connection| {
+                    self.is_suspended
+                        && self.remaining.counts(&self.kept, consumer, connection, now)
+                },
             )
-            && self.review_kept(
-                catalog,
-                queues,
-                connections,
-                (&mut *page, &mut review.kept),
-                now,
-            )
-            && self.review_interests(catalog, queues, page, &mut review, now)
+            && self.review_kept(catalog, queues, connections, (&mut *page, &mut review), now)
+            && self.review_interests(catalog, queues, connections, (&mut *page, &mut review), now)
             && self.review_new_queues(catalog, queues, page)
         {
             review.knows_demand = true;
@@ -212,6 +214,7 @@ impl Redistribution {
                 || review.sharing.is_unsettled()
                 || review.demand.is_unsettled()
                 || (self.is_suspended && !self.kept.is_empty())
+                || self.remaining.has_messages()
                 || self.peers.is_busy()
                 || self.scans.need_review()
                 || !self.rests.is_empty()
@@ -238,35 +241,50 @@ impl Redistribution {
         catalog: &Catalog,
         queues: &Queues,
         connections: &Connections,
-        progress: (&mut Page, &mut Bookmark<(ObjectId, Reason)>),
+        (page, review): (&mut Page, &mut Review),
         now: Timestamp,
     ) -> bool {
-        let (released, is_complete) = self.kept.review(queues, connections, progress, now);
+        let (released, has_all_queues) =
+            self.kept
+                .review(queues, connections, (&mut *page, &mut review.kept), now);
+        let stays = |queue, connection| {
+            self.is_suspended
+                && (self.demand.reads(queue) || connections.application(connection).is_some())
+        };
+        let (unwanted, has_all_messages) =
+            self.remaining
+                .review(queues, (page, &mut review.attracted), stays);
         if self.is_suspended {
-            for queue in released {
+            for queue in released.into_iter().chain(unwanted) {
                 self.aim(catalog, queues, queue, Cause::Anything);
             }
         }
-        is_complete
+        has_all_queues && has_all_messages
     }
 
     fn review_interests(
         &mut self,
         catalog: &Catalog,
         queues: &Queues,
-        page: &mut Page,
-        review: &mut Review,
+        connections: &Connections,
+        (page, review): (&mut Page, &mut Review),
         now: Timestamp,
     ) -> bool {
         let progress = (page, &mut review.demand);
-        let is_complete = self.demand.review(progress, now, |id, filter, readiness| {
-            if let Some(queue) = queues.get(id) {
-                self.kept.note_consumer(queue);
-                if !self.is_suspended || self.kept.serves(id, filter) {
-                    review.draft.add(catalog, queue, filter, readiness);
+        let is_complete = self
+            .demand
+            .review(progress, now, |id, filter, readiness, misses| {
+                if let Some(queue) = queues.get(id) {
+                    self.kept.note_consumer(queue);
+                    let attracts = |it| {
+                        self.remaining
+                            .attracts((&self.kept, connections), (id, filter), it, now)
+                    };
+                    if !self.is_suspended || misses.is_some_and(attracts) {
+                        review.draft.add(catalog, queue, filter, readiness);
+                    }
                 }
-            }
-        });
+            });
         for (queue, weaker) in review.demand.take_changed() {
             if !self.demand.reads(queue) {
                 self.sharing.forget(queue);
@@ -387,9 +405,7 @@ impl Redistribution {
                 lookups.push(Wanted::new(filter.ids()));
             } else if Some(*readiness) > keeps_all {
                 let mut wanted = Wanted::new(filter.ids());
-                wanted.selected = filter
-                    .parsed_selector()
-                    .and_then(|it| Equality::of(it)?.id());
+                wanted.selected = selected_id(filter);
                 if wanted.selected.is_some() {
                     lookups.push(wanted);
                 } else {

@@ -17,7 +17,9 @@ use super::{Redistribution, Target, serves_waiting};
 use crate::api::{ConsumerFilter, MatchIds, Readiness, RequestId};
 use crate::bodies::Bodies;
 use crate::catalog::Catalog;
-use crate::limits::{MOVE_REST, POLLING_PERIOD, SHARE_MAX, SHARE_PATIENCE, UNSETTLED_IDLE};
+use crate::limits::{
+    BACKLOG_STALL, MOVE_REST, POLLING_PERIOD, SHARE_MAX, SHARE_PATIENCE, UNSETTLED_IDLE,
+};
 use crate::queues::{QueueState, Queues, WaiterKey, Wanted, Woken};
 use crate::requests::{Pending, PendingGet, Requests};
 use crate::transactions::Transactions;
@@ -52,6 +54,10 @@ struct Load {
     /// Since when an arrival has waited for any get.
     unasked_since: Option<Timestamp>,
     backlog_since: Option<Timestamp>,
+    /// The first message of the backlog, and since when no get has taken one from that place.
+    head: Option<(Sequence, Timestamp)>,
+    /// A get has begun since the last review.
+    is_asked: bool,
     prefetch: Prefetch,
     /// One for each filter of the other members, so that a busy consumer does not hold up the search for an idle one.
     scans: Filters<Scan>,
@@ -159,6 +165,13 @@ impl Load {
         let first = queue.find(&Wanted::new(MatchIds::default()), None, &BTreeSet::new());
         let is_behind = first.is_some_and(|key| key.sequence <= aged);
         self.backlog_since = is_behind.then_some(self.backlog_since.unwrap_or(now));
+        let is_asked = std::mem::take(&mut self.is_asked);
+        self.head = first.map(|key| {
+            let stalled = self
+                .head
+                .filter(|(head, _)| *head == key.sequence || !is_asked);
+            (key.sequence, stalled.map_or(now, |(_, since)| since))
+        });
         self.selecting_since = waiting.selecting_since;
         self.prefetch.review(queue, waiting.has_lag, now);
         self.note_idle(waiting.idle, now);
@@ -198,6 +211,19 @@ impl Sharing {
             .is_some_and(|load| load.backlog_since.is_some())
     }
 
+    pub(super) fn has_arrival_within(
+        &self,
+        queue: ObjectId,
+        period: Duration,
+        now: Timestamp,
+    ) -> bool {
+        is_within(
+            self.loads.get(&queue).and_then(|it| it.arrived_at),
+            period,
+            now,
+        )
+    }
+
     /// Returns whether the queue has consumers here.
     pub(super) fn note_available(&mut self, bodies: &Bodies, woken: Woken, now: Timestamp) -> bool {
         let Some(load) = self.loads.get_mut(&woken.queue) else {
@@ -227,7 +253,7 @@ impl Sharing {
 
     pub(super) fn note_get(&mut self, queue: ObjectId) {
         if let Some(load) = self.loads.get_mut(&queue) {
-            load.unasked_since = None;
+            (load.unasked_since, load.is_asked) = (None, true);
         }
     }
 
@@ -298,8 +324,7 @@ impl Redistribution {
             &mut review.queues,
             read,
             |page, (mark, waiting), id, queue| {
-                let is_served = !self.is_suspended || draft.has_queue(*id);
-                let Some(queue) = queue.filter(|q| is_served && serves_waiting(catalog, q)) else {
+                let Some(queue) = queue.filter(|q| serves_waiting(catalog, q)) else {
                     sharing.forget(*id);
                     return true;
                 };
@@ -387,10 +412,14 @@ impl Redistribution {
         filter: &ConsumerFilter,
         now: Timestamp,
     ) -> Option<Target> {
-        let least = self.sharing.loads.get(&queue.id())?.yields_to(now)?;
+        let load = self.sharing.loads.get(&queue.id())?;
+        let least = load.yields_to(now)?;
+        let is_stalled = load
+            .head
+            .is_some_and(|(_, since)| now.since(since) >= BACKLOG_STALL);
         let waiting = u32::try_from(queue.available_len()).unwrap_or(u32::MAX);
         let each = waiting.div_ceil(queue.inputs().max(1)).min(SHARE_MAX);
         self.peers
-            .choose_idle(queues, queue.name(), filter, (least, each), now)
+            .choose_idle(queues, queue.name(), filter, (least, each), is_stalled, now)
     }
 }

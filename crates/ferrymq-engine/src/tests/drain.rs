@@ -8,10 +8,13 @@ use ferrymq_types::MessageDescriptor;
 use super::cluster::{Bench, text};
 use super::handles::{self, EXCLUSIVE};
 use super::harness::{C1, C2, correlation, get, put, queue_name};
-use super::redistribution::{bench, bench_with_group, offer, open, pass, presence, select};
-use super::uniform_flow::idle;
-use crate::limits::REPLY_WAIT;
-use crate::{ClientRequest, ConnectionId, Get, Input, Readiness, Reply, Request, Source};
+use super::redistribution::{arrive, bench, bench_with_group, offer, open, pass, presence, select};
+use super::uniform_flow::{announce, idle};
+use crate::limits::{BACKLOG_STALL, LEAVE_WAIT, REPLY_WAIT, SUSPENDED_ROOM};
+use crate::{
+    ClientRequest, ConnectionId, ConsumerFilter, Get, Input, Offer, Readiness, Reply, Request,
+    Source,
+};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -80,6 +83,7 @@ fn regression_a_reply_queue_is_served_until_its_requests_expire() {
                     _ => suspend(&mut bench, "QM1"),
                 }
             }
+            read(&mut bench);
             assert!(attracts(&mut bench), "{order} {reply_to}");
             bench.w.put(put("U", "!"));
             bench
@@ -214,7 +218,7 @@ fn regression_a_kept_queue_is_shared_with_idle_consumers() {
 }
 
 #[test]
-fn regression_a_selector_attracts_messages_only_if_it_asks_for_an_id() {
+fn regression_a_selector_attracts_messages_at_once_only_if_it_asks_for_an_id() {
     for (selector, is_served) in [("JMSCorrelationID = 'a'", true), ("colour = 'red'", false)] {
         let mut bench = bench();
         suspend(&mut bench, "QM1");
@@ -235,21 +239,125 @@ fn regression_a_hand_over_does_not_wait_for_the_reader_of_a_kept_queue() {
     suspend(&mut bench, "QM1");
     bench.w.put(put("U", "x"));
     select(&mut bench, &[], 100);
-    assert!(
-        attracts(&mut bench)
-            && presence(&mut bench)
-                .draining
-                .iter()
-                .all(|it| it.as_str() != "U")
-    );
+    pass(&mut bench, SECOND);
+    assert!(!presence(&mut bench).draining.contains(&queue_name("U")));
     bench
         .w
         .done(hand_over, Request::Client(ClientRequest::DrainAll));
     assert!(!attracts(&mut bench));
     assert_eq!(bench.waiting(), [1, 0, 0]);
+    read(&mut bench);
+    assert_eq!(
+        announced(&mut bench),
+        Some(Readiness::Waiting),
+        "the reply returns"
+    );
     bench.w.disconnect(hand_over);
-    assert!(
-        attracts(&mut bench),
+    bench.w.put(put("U", "x"));
+    assert_eq!(
+        bench.w.depth("U"),
+        1,
         "a failed hand-over has no lasting effect"
     );
+}
+
+/// The readiness of the consumer of `U`, a moment later.
+fn announced(bench: &mut Bench) -> Option<Readiness> {
+    pass(bench, SECOND / 5);
+    let presence = presence(bench);
+    let offer = presence.offers.get(&queue_name("U"))?;
+    assert_eq!(offer.room, SUSPENDED_ROOM);
+    offer.consumers.values().copied().max()
+}
+
+#[test]
+fn regression_a_waiting_get_attracts_messages_unless_its_connection_is_leaving() {
+    for case in 0..8 {
+        let [is_early, has_handle, hands_over] = [1, 2, 4].map(|bit| case & bit != 0);
+        let mut bench = bench();
+        let mut waiting = if has_handle {
+            open(&mut bench)
+        } else {
+            get("U")
+        };
+        waiting.wait_until = bench.w.until(REPLY_WAIT);
+        if !is_early {
+            suspend(&mut bench, "QM1");
+        }
+        let id = bench.w.ask(C2, Request::Get(waiting));
+        if is_early {
+            pass(&mut bench, LEAVE_WAIT);
+            suspend(&mut bench, "QM1");
+        }
+        if hands_over {
+            bench.w.done(C1, Request::Client(ClientRequest::DrainAll));
+        }
+        select(&mut bench, &[], 100);
+        for _ in 0..2 {
+            assert_eq!(announced(&mut bench), None, "{case}");
+            pass(&mut bench, LEAVE_WAIT);
+            assert_eq!(announced(&mut bench), Some(Readiness::Polling), "{case}");
+            bench.w.done(C2, Request::Client(ClientRequest::Leaving));
+        }
+        pass(&mut bench, LEAVE_WAIT);
+        arrive(&mut bench, put("U", "x"));
+        assert!(bench.w.got(id).is_some(), "{case}");
+        assert_eq!(announced(&mut bench), None, "{case}");
+    }
+}
+
+#[test]
+fn regression_only_an_attracted_message_stays_for_a_slow_poller_until_it_disconnects() {
+    let mut bench = bench();
+    connect(&mut bench);
+    suspend(&mut bench, "QM1");
+    select(&mut bench, &[], 100);
+    bench.w.refusal(C1, Request::Get(get("U")));
+    pass(&mut bench, LEAVE_WAIT);
+    assert_eq!(announced(&mut bench), Some(Readiness::Polling));
+    arrive(&mut bench, put("U", "attracted"));
+    assert_eq!(announced(&mut bench), None);
+    pass(&mut bench, 2 * REPLY_WAIT);
+    bench.w.put(put("U", "other"));
+    assert_eq!(bench.w.browse_texts("U"), ["attracted"]);
+    bench.w.disconnect(C1);
+    pass(&mut bench, SECOND);
+    assert_eq!(bench.waiting(), [2, 0, 0]);
+}
+
+#[test]
+fn a_single_get_of_a_connection_that_has_ended_attracts_nothing() {
+    let mut bench = bench();
+    connect(&mut bench);
+    suspend(&mut bench, "QM1");
+    bench.w.refusal(C1, Request::Get(get("U")));
+    bench.w.disconnect(C1);
+    assert!((0..20).all(|_| announced(&mut bench).is_none()));
+}
+
+#[test]
+fn a_suspended_member_gets_a_share_only_of_a_backlog_that_stalls() {
+    let mut bench = bench();
+    suspend(&mut bench, "QM2");
+    let slow = Request::Get(open(&mut bench));
+    bench.w.ask(C2, slow.clone());
+    let offer = Offer {
+        room: 1,
+        grant: 1,
+        consumers: [(ConsumerFilter::default(), Readiness::Polling)].into(),
+        idle: [(ConsumerFilter::default(), (Readiness::Waiting, 1))].into(),
+    };
+    announce(&mut bench, "QM2", |it| {
+        it.offers = [(queue_name("U"), offer)].into()
+    });
+    for _ in 0..10 {
+        bench.w.put(put("U", "x"));
+    }
+    for _ in 0..3 {
+        bench.w.ask(C2, slow.clone());
+        pass(&mut bench, BACKLOG_STALL.saturating_sub(SECOND));
+        assert_eq!(bench.waiting(), [0, 0, 0]);
+    }
+    pass(&mut bench, 2 * SECOND);
+    assert_eq!(bench.waiting(), [1, 0, 0]);
 }

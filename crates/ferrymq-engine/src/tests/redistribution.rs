@@ -16,8 +16,8 @@ use crate::limits::{
     INCOMPLETE_GROUP_WAIT, MOVE_REST, MOVE_STALL, MOVE_WINDOW, POLLING_PERIOD, PRESENCE_INTERVAL,
 };
 use crate::{
-    ClientReply, ClientRequest, ConsumerFilter, Get, MatchIds, Object, ObjectName, Offer, Presence,
-    Readiness, Reply, Request, SenderClaim, Source,
+    ClientReply, ClientRequest, ConnectionId, ConsumerFilter, Get, MatchIds, Object, ObjectName,
+    Offer, Presence, Put, Readiness, Reply, Request, SenderClaim, Source,
 };
 
 /// QM1 to QM4 with the queue `U`, in the uniform cluster C.
@@ -331,9 +331,9 @@ fn a_message_that_failed_and_expires_on_its_way_is_dead_lettered() {
     assert_eq!((bench.waiting(), bench.w.depth("U")), ([0, 0, 0], 0));
 }
 
-#[test]
-fn regression_a_message_arrives_without_the_undo_state_of_its_sender() {
-    let mut bench = bench();
+/// QM2 moves its first message to `U`.
+pub(super) fn arrive(bench: &mut Bench, mut moved: Put) {
+    let receiver = ConnectionId(9);
     let (channel, sender) = (channel_name("TO.QM1"), QueueManagerId::new([2; 16]));
     let open = Request::OpenReceiver {
         channel: channel.clone(),
@@ -342,8 +342,29 @@ fn regression_a_message_arrives_without_the_undo_state_of_its_sender() {
         generation: 1,
         claim: SenderClaim::default(),
     };
-    bench.w.answer(C2, open).1.unwrap();
+    bench.w.answer(receiver, open).1.unwrap();
 
+    moved.object = Object::Named(ObjectName {
+        queue_manager: Some(qmgr_name("QM1")),
+        ..ObjectName::local(queue_name("U"))
+    });
+    moved.syncpoint = Some(unit(1));
+    moved.descriptor.set_placement(Placement::Moving);
+    bench.w.begin(receiver, unit(1));
+    bench.w.done_put(receiver, Request::Put(Box::new(moved)));
+    let commit = Request::CommitReceived {
+        channel,
+        sender,
+        batch: unit(1),
+        first_number: 1,
+        last_number: 1,
+    };
+    bench.w.done(receiver, commit);
+}
+
+#[test]
+fn regression_a_message_arrives_without_the_undo_state_of_its_sender() {
+    let mut bench = bench();
     let mut kept = Intervention::new(Timestamp::ZERO, None);
     kept.replaced = Some("an edit".to_owned());
     let mut done = kept.clone();
@@ -355,12 +376,6 @@ fn regression_a_message_arrives_without_the_undo_state_of_its_sender() {
         before: FailureRecord::default(),
     }));
     let mut moved = put("U", "x");
-    moved.object = Object::Named(ObjectName {
-        queue_manager: Some(qmgr_name("QM1")),
-        ..ObjectName::local(queue_name("U"))
-    });
-    moved.syncpoint = Some(unit(1));
-    moved.descriptor.set_placement(Placement::Moving);
     moved.descriptor.failure = Some(Box::new(FailureRecord {
         redrive_count: 1,
         removed: Some(Box::new(Removal {
@@ -371,16 +386,7 @@ fn regression_a_message_arrives_without_the_undo_state_of_its_sender() {
         intervention: Some(Box::new(done)),
         ..FailureRecord::default()
     }));
-    bench.w.begin(C2, unit(1));
-    bench.w.done_put(C2, Request::Put(Box::new(moved)));
-    let commit = Request::CommitReceived {
-        channel,
-        sender,
-        batch: unit(1),
-        first_number: 1,
-        last_number: 1,
-    };
-    bench.w.done(C2, commit);
+    arrive(&mut bench, moved);
 
     let expected = FailureRecord {
         redrive_count: 1,

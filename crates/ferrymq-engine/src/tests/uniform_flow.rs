@@ -22,7 +22,7 @@ use crate::{
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
-fn announce(bench: &mut Bench, member: &str, change: impl FnOnce(&mut Presence)) {
+pub(super) fn announce(bench: &mut Bench, member: &str, change: impl FnOnce(&mut Presence)) {
     let mut presence = Presence::new(ClusterName::new("C").unwrap());
     change(&mut presence);
     let request = ClientRequest::SetPresence(qmgr_name(member), Some(Arc::new(presence)));

@@ -5,6 +5,7 @@
 
 mod calls;
 mod consumer;
+mod departure;
 mod jms_buffer;
 mod jms_sessions;
 mod links;

@@ -155,6 +155,7 @@ impl Driver {
         if is_due {
             let homes = self.answers.caller().homes();
             self.draining = self.bridge.visit().and_then(|it| it.draining(homes));
+            self.bridge.prepare_to_leave(self.answers.caller());
         }
         if is_due || self.wants_to_leave {
             self.wants_to_leave = !self.bridge.try_to_leave(self.answers.caller());

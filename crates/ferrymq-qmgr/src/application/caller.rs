@@ -54,6 +54,12 @@ pub(crate) struct Outcome {
 }
 
 impl Caller {
+    /// See [`ClientRequest::Leaving`].
+    pub(crate) fn note_leaving(&self) {
+        self.connection
+            .tell(Request::Client(ClientRequest::Leaving));
+    }
+
     pub(super) fn queue_manager(&self) -> &QueueManagerHandle {
         self.connection.queue_manager()
     }

@@ -212,4 +212,40 @@ class UniformCluster extends Cases {
             Node.ferrymq("mqsc", "QM2", "-e", "RESUME QMGR CLUSTER(UNIFORM)");
         }
     }
+
+    @Test
+    void aConsumerThatCannotLeaveASuspendedMemberStillGetsMessages() throws Exception {
+        try (Connection tied = through(NODES.get(1), ""); Connection other = member(0, "")) {
+            Session reader = tied.createSession();
+            reader.createTemporaryQueue();
+            MessageConsumer consumer = reader.createConsumer(queue);
+            Node.ferrymq("mqsc", "QM2", "-e", "SUSPEND QMGR CLUSTER(UNIFORM)");
+            // Until then, the others may not know of the suspension.
+            Thread.sleep(1000);
+            send(other.createSession(), queue, "a");
+            expect(consumer, "a", 1);
+            assertEquals(1, indexOf(tied));
+        } finally {
+            Node.ferrymq("mqsc", "QM2", "-e", "RESUME QMGR CLUSTER(UNIFORM)");
+        }
+    }
+
+    @Test
+    void aBusyConsumerAttractsNoNewWorkAndLeavesASuspendedMember() throws Exception {
+        try (Connection moving = through(NODES.get(1), "&jms.prefetchPolicy.all=20"); Connection other = member(0, "")) {
+            MessageConsumer consumer = moving.createSession().createConsumer(queue);
+            Session writer = other.createSession();
+            for (int count = 0; count < 100; count++) {
+                send(writer, queue, "a");
+            }
+            Node.ferrymq("mqsc", "QM2", "-e", "SUSPEND QMGR CLUSTER(UNIFORM)");
+            for (int count = 0; count < 60 && indexOf(moving) == 1; count++) {
+                Thread.sleep(200);
+                expect(consumer, "a", 1);
+            }
+            assertTrue(indexOf(moving) != 1);
+        } finally {
+            Node.ferrymq("mqsc", "QM2", "-e", "RESUME QMGR CLUSTER(UNIFORM)");
+        }
+    }
 }

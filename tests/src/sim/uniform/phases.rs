@@ -25,6 +25,7 @@ impl World {
         self.attract_without_consuming()?;
         self.consume_everything()?;
         self.share_work(&[(1, Habit::Hangs), (2, Habit::Waits)], 10, 5_000)?;
+        self.share_work(&[(1, Habit::Hangs), (DRAINED, Habit::Waits)], 40, 15_000)?;
         // One queue manager needs 15 rounds, and the two workers of one member 45.
         let pool = [1, 1, 2, 2, 3, 3].map(|member| (member, Habit::Works));
         self.share_work(&pool, 90, 20 * WORK_MS)?;
@@ -88,7 +89,7 @@ impl World {
             .chain(COLOURS.map(Wants::Colour))
             .chain([Wants::Batches])
         {
-            let member = self.any_serving_member();
+            let member = self.dice.index(self.members.len());
             self.arrive(member, wants, Habit::Waits);
         }
         // The longest delay ends meanwhile. A message may first follow a consumer that has just left.

@@ -207,14 +207,17 @@ impl RedistributeHandler<'_> {
             return;
         };
         let mut later = parcel.iter().zip(&rows).skip(1);
+        let sequences = parcel.iter().map(|(key, _)| key.sequence);
+        let is_drained = self.redistribution.is_drained(round.queue, sequences);
         let choice = loop {
-            let here = self.redistribution.claim_here(round.queue, &wish);
+            let here = self
+                .redistribution
+                .claim_here(round.queue, &wish, is_drained);
             if here.is_some() {
                 round.scan.note_kept();
             }
             // A consumer may still claim a later message of the group.
-            let must_leave =
-                here.is_none() && later.len() == 0 && self.redistribution.drains(round.queue);
+            let must_leave = here.is_none() && later.len() == 0 && is_drained;
             let choice =
                 self.redistribution
                     .choose(self.queues, queue.name(), &wish, here, must_leave);

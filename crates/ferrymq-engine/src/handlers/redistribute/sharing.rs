@@ -63,7 +63,7 @@ impl RedistributeHandler<'_> {
             !(wish.is_addressed && filter.is_any()) && messages.any(|it| filter.matches(&it))
         };
         let queue = self.queues.get(round.queue);
-        let here = self.redistribution.claim_here(round.queue, &wish);
+        let here = self.redistribution.claim_here(round.queue, &wish, false);
         let may_go = only.is_none_or(selects)
             && !here.is_some_and(Claim::is_by_id)
             && queue.zip(parcel.first()).is_some_and(|(q, (key, entry))| {

@@ -9,6 +9,7 @@ use ferrymq_proto::status::CallError;
 use ferrymq_types::ReasonCode;
 
 use super::calls::Pending;
+use super::departure::Departure;
 use super::{Bridge, Peer};
 use crate::amqp::group::Visit;
 use crate::amqp::repeats::{Repeats, is_opening};
@@ -32,6 +33,7 @@ pub(super) struct Moves {
     /// Commits whose next declare has not come. A `commit()` fails unless both are answered.
     half_commits: usize,
     farewell: Option<Error>,
+    departure: Departure,
 }
 
 impl Moves {
@@ -138,6 +140,22 @@ impl Bridge {
     fn has_unsettled(&mut self) -> bool {
         let mut consumers = self.links.values_mut().filter_map(|link| link.consumer());
         consumers.any(|it| it.is_browser() || it.unsettled().count() > 0)
+    }
+
+    /// Attracts no new work to a draining member while the client is finishing what it has, or it would never be quiet.
+    pub(in crate::amqp) fn prepare_to_leave(&mut self, caller: &Caller) {
+        if caller.is_tied() || self.links.values().any(|link| link.is_tied()) {
+            return;
+        }
+        let consumers = self.links.values_mut().filter_map(|link| link.consumer());
+        let unsettled: usize = consumers.map(|it| it.unsettled().count() as usize).sum();
+        if self
+            .moves
+            .departure
+            .progresses(unsettled + self.units.len(), Instant::now())
+        {
+            caller.note_leaving();
+        }
     }
 
     /// Leaves a member that is draining. Returns false if this is not the moment.

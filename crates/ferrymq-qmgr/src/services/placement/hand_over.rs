@@ -34,7 +34,7 @@ const SEND_AFTER: Duration = Duration::from_secs(1);
 /// When nothing has left for this long and no message remains, the clients that may reconnect elsewhere are disconnected.
 const DISCONNECT_AFTER: Duration = Duration::from_secs(10);
 
-/// How long the member keeps messages for its own requesters and readers. Their gets count as progress, so a slow one could prolong a hand-over for hours.
+/// How long the member keeps queues for its own applications. Their gets count as progress, so a slow one could prolong a hand-over for hours.
 const KEEP_MAX: Duration = Duration::from_secs(10);
 
 /// How long one round sends from a queue.

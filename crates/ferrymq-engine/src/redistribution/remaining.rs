@@ -1,0 +1,118 @@
+//! The consumers that remain on a suspended member. A get that finds nothing attracts a few messages, which the drain then skips.
+
+use ferrymq_types::{ObjectId, Sequence, Timestamp};
+
+use super::demand::Misses;
+use super::kept_queues::KeptQueues;
+use super::sharing::is_within;
+use super::{Redistribution, selected_id};
+use crate::api::{ConnectionId, ConsumerFilter, Readiness};
+use crate::connections::Connections;
+use crate::limits::LEAVE_WAIT;
+use crate::queues::Queues;
+use crate::work::{BTreeMap, Bookmark, Page};
+
+#[derive(Debug, Default)]
+pub(super) struct Remaining {
+    suspended_at: Timestamp,
+    /// When each connection last said that it is about to leave.
+    leaving: BTreeMap<ConnectionId, Timestamp>,
+    /// The messages that came for a get, with its connection.
+    attracted: BTreeMap<(ObjectId, Sequence), ConnectionId>,
+}
+
+/// A consumer that asks for an id may have sent its request through another connection.
+fn awaits_reply(kept: &KeptQueues, queue: ObjectId, filter: &ConsumerFilter) -> bool {
+    filter.has_ids() || kept.is_reply_queue(queue) || selected_id(filter).is_some()
+}
+
+/// The readiness that is announced. New work goes to the consumers of other members first.
+pub(super) fn readiness_of(
+    kept: &KeptQueues,
+    queue: ObjectId,
+    filter: &ConsumerFilter,
+    real: Readiness,
+) -> Readiness {
+    if awaits_reply(kept, queue, filter) {
+        real
+    } else {
+        Readiness::Polling
+    }
+}
+
+impl Remaining {
+    pub(super) const fn note_suspension(&mut self, now: Timestamp) {
+        self.suspended_at = now;
+    }
+
+    /// Whether a get of this connection counts in [`Misses`].
+    pub(super) fn counts(
+        &self,
+        kept: &KeptQueues,
+        (queue, filter): (ObjectId, &ConsumerFilter),
+        connection: ConnectionId,
+        now: Timestamp,
+    ) -> bool {
+        !is_within(self.leaving.get(&connection).copied(), LEAVE_WAIT, now)
+            || awaits_reply(kept, queue, filter)
+    }
+
+    /// Whether these consumers are announced. Messages for one that leaves would only move twice, and lose their place.
+    pub(super) fn attracts(
+        &self,
+        (kept, connections): (&KeptQueues, &Connections),
+        (queue, filter): (ObjectId, &ConsumerFilter),
+        misses: Misses,
+        now: Timestamp,
+    ) -> bool {
+        let may_leave = is_within(Some(misses.since.max(self.suspended_at)), LEAVE_WAIT, now);
+        let will_ask = misses.are_ongoing || connections.application(misses.connection).is_some();
+        (will_ask && !may_leave) || awaits_reply(kept, queue, filter)
+    }
+
+    pub(super) fn note_arrival(&mut self, message: (ObjectId, Sequence), connection: ConnectionId) {
+        self.attracted.insert(message, connection);
+    }
+
+    pub(super) fn has_attracted(&self, message: (ObjectId, Sequence)) -> bool {
+        self.attracted.contains_key(&message)
+    }
+
+    pub(super) fn has_messages(&self) -> bool {
+        !self.attracted.is_empty()
+    }
+
+    /// Forgets the messages that are gone, or for which `stays` is false. Returns the queues of the latter, and whether it has seen all.
+    pub(super) fn review(
+        &mut self,
+        queues: &Queues,
+        (page, mark): (&mut Page, &mut Bookmark<(ObjectId, Sequence)>),
+        stays: impl Fn(ObjectId, ConnectionId) -> bool,
+    ) -> (Vec<ObjectId>, bool) {
+        let (mut ended, mut released) = (Vec::new(), Vec::new());
+        let check = |&(queue, sequence): &(ObjectId, Sequence), connection: &ConnectionId| {
+            let exists = queues.entry(queue, sequence).is_some();
+            if !exists || !stays(queue, *connection) {
+                ended.push((queue, sequence));
+                released.extend(exists.then_some(queue));
+            }
+        };
+        let is_complete = page.visit(mark, |rest| self.attracted.range(rest), check);
+        for message in &ended {
+            self.attracted.remove(message);
+        }
+        released.dedup();
+        (released, is_complete)
+    }
+}
+
+impl Redistribution {
+    pub(crate) fn note_leaving(&mut self, connection: ConnectionId, now: Timestamp) {
+        self.remaining.leaving.insert(connection, now);
+    }
+
+    pub(crate) fn note_disconnect(&mut self, connection: ConnectionId, now: Timestamp) {
+        self.remaining.leaving.remove(&connection);
+        self.end_drain_all(connection, now);
+    }
+}
