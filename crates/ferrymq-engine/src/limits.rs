@@ -197,7 +197,7 @@ pub(crate) const LEAVE_WAIT: Duration = Duration::from_secs(2);
 /// Messages that a queue of a suspended member accepts from each other member at a time.
 pub(crate) const SUSPENDED_ROOM: u32 = 16;
 
-/// How long the first message of a backlog must wait before consumers on a suspended member get a share.
+/// How long a message waits for a consumer that takes nothing, before it may move to or from one on a suspended member.
 pub(crate) const BACKLOG_STALL: Duration = Duration::from_secs(10);
 
 /// How long a get that does not wait counts as a consumer.

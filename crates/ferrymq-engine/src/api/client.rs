@@ -186,7 +186,7 @@ pub enum ClientRequest {
     WatchPresence(Option<Arc<Presence>>),
     /// Record the presence of another member of the uniform cluster; `None` if it is down. Reply: [`crate::Reply::Done`].
     SetPresence(QueueManagerName, Option<Arc<Presence>>),
-    /// Until this connection ends, a suspended member keeps no queue for its own consumers. Reply: [`crate::Reply::Done`].
+    /// Until this connection ends, a suspended member keeps only the messages that its gets have attracted. Reply: [`crate::Reply::Done`].
     DrainAll,
     /// This connection is finishing its work to leave a suspended member. For 2 s its gets attract only replies. Reply: [`crate::Reply::Done`].
     Leaving,

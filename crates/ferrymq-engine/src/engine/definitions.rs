@@ -30,7 +30,7 @@ pub(super) struct Adoption {
     queues: Option<Bookmark<QueueName>>,
     /// Whether that pass also brings new policies or rules.
     has_policies: bool,
-    /// After a change of `UNICLUS`, or a suspension.
+    /// After a change of `UNICLUS` or `SUSPEND`.
     waiting_gets: Option<Bookmark<RequestId>>,
     /// Whether the messages of a queue move depends on whether there are homes.
     moving_queues: Option<Bookmark<QueueName>>,

@@ -13,7 +13,7 @@ use super::filters::Filters;
 use super::sharing::is_within;
 use crate::api::{ConnectionId, ConsumerFilter, HandleId, MatchIds, Readiness, RequestId};
 use crate::connections::Connections;
-use crate::limits::{INTERESTS_MAX, MOVE_REST, POLLING_PERIOD, PRESENCE_INTERVAL};
+use crate::limits::{BACKLOG_STALL, INTERESTS_MAX, MOVE_REST, POLLING_PERIOD, PRESENCE_INTERVAL};
 use crate::queues::{Reach, Wanted};
 use crate::requests::{Pending, PendingGet, Requests};
 use crate::work::{BTreeMap, Bookmark, Page, Rest};
@@ -23,7 +23,15 @@ pub(super) struct Demand {
     interests: BTreeMap<ObjectId, Filters<Interest>>,
     handles: BTreeMap<(ConnectionId, HandleId), (ObjectId, ConsumerFilter)>,
     /// Waiting gets that no entry of `handles` covers; on a suspended member, all.
-    waits: BTreeMap<RequestId, (ObjectId, ConsumerFilter)>,
+    waits: BTreeMap<RequestId, Wait>,
+}
+
+#[derive(Debug)]
+struct Wait {
+    queue: ObjectId,
+    filter: ConsumerFilter,
+    /// Its handle is the holder.
+    is_covered: bool,
 }
 
 /// The progress of [`Demand::review`].
@@ -52,7 +60,7 @@ impl DemandReview {
 #[derive(Debug)]
 struct Interest {
     since: Timestamp,
-    /// Entries of `handles` and `waits`.
+    /// Entries of `handles`, and the waits that those do not cover.
     holders: u32,
     /// The last get, or when a holder was last seen.
     used: Timestamp,
@@ -71,11 +79,12 @@ struct Interest {
 /// The gets of an interest that have found nothing on a suspended member.
 #[derive(Debug, Clone, Copy)]
 struct Unserved {
-    /// That of the latest one.
+    /// The connection of the latest such get.
     connection: ConnectionId,
-    /// The current review has seen one wait.
+    seen_at: Timestamp,
+    /// The current review has seen a waiting get.
     is_waiting: bool,
-    /// When one last ended without a message, unless a message has arrived since.
+    /// When a get last ended without a message, unless a message has arrived since.
     ended: Option<Timestamp>,
 }
 
@@ -83,24 +92,29 @@ struct Unserved {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Misses {
     pub(super) connection: ConnectionId,
-    /// Their first get.
+    /// When the first get with their filter began.
     pub(super) since: Timestamp,
     /// A get waits, or they poll again and again.
     pub(super) are_ongoing: bool,
 }
 
 impl Interest {
-    fn note_unserved(&mut self, connection: ConnectionId) -> &mut Unserved {
-        let unserved = self.unserved.get_or_insert(Unserved {
+    fn note_unserved(&mut self, connection: ConnectionId, is_waiting: bool, now: Timestamp) {
+        let before = self.unserved;
+        self.unserved = Some(Unserved {
             connection,
-            is_waiting: false,
-            ended: None,
+            seen_at: now,
+            is_waiting: is_waiting || before.is_some_and(|it| it.is_waiting),
+            ended: (!is_waiting)
+                .then_some(now)
+                .or(before.and_then(|it| it.ended)),
         });
-        unserved.connection = connection;
-        unserved
     }
 
     fn take_misses(&mut self, now: Timestamp) -> Option<Misses> {
+        // Until then, messages for these gets may be on their way.
+        self.unserved
+            .take_if(|it| !is_within(Some(it.seen_at), BACKLOG_STALL, now));
         let unserved = self.unserved.as_mut()?;
         let is_waiting = std::mem::take(&mut unserved.is_waiting);
         let lacks = is_waiting || is_within(unserved.ended, POLLING_PERIOD, now);
@@ -209,8 +223,8 @@ impl Demand {
         now: Timestamp,
     ) -> bool {
         let by_id = has_ids(&get.wanted) || later_number(get).is_some();
-        let is_covered = !by_id && get.get.source.handle().is_some() && counts.is_none();
-        let is_known = |id| is_covered || self.waits.contains_key(&id);
+        let is_covered = !by_id && get.get.source.handle().is_some();
+        let is_known = |id| (is_covered && counts.is_none()) || self.waits.contains_key(&id);
         if !is_consumer(get) || waiting.is_some_and(is_known) {
             return false;
         }
@@ -219,9 +233,10 @@ impl Demand {
             return false;
         };
         let counts = counts.is_some_and(|counts| counts(&filter));
-        let is_new = counts || (filter.is_any() && interest.announces(now).is_none());
+        let is_new =
+            (counts && waiting.is_some()) || (filter.is_any() && interest.announces(now).is_none());
         if counts && waiting.is_none() {
-            interest.note_unserved(get.connection).ended = Some(now);
+            interest.note_unserved(get.connection, false, now);
         }
         // A requester that gets its reply asks for that id no more.
         if !by_id || waiting.is_none() {
@@ -230,8 +245,15 @@ impl Demand {
             interest.missed = Some(now);
         }
         if let Some(id) = waiting {
-            interest.holders = interest.holders.saturating_add(1);
-            self.waits.insert(id, (get.queue, filter));
+            interest.holders = interest.holders.saturating_add((!is_covered).into());
+            self.waits.insert(
+                id,
+                Wait {
+                    queue: get.queue,
+                    filter,
+                    is_covered,
+                },
+            );
         }
         is_new
     }
@@ -283,14 +305,14 @@ impl Demand {
     }
 
     /// Forgets the handles and waiting gets that have gone. Returns whether it has seen all.
-    /// `counts` tells which waiting gets count in [`Misses`].
+    /// On a suspended member, `counts` tells which waiting gets count in [`Misses`].
     pub(super) fn review_holders(
         &mut self,
         connections: &Connections,
         requests: &Requests,
         (page, review): (&mut Page, &mut DemandReview),
         now: Timestamp,
-        counts: impl Fn((ObjectId, &ConsumerFilter), ConnectionId) -> bool,
+        counts: Option<&impl Fn((ObjectId, &ConsumerFilter), ConnectionId) -> bool>,
     ) -> bool {
         let (mut closed, mut ended) = (Vec::new(), Vec::new());
         let is_complete = page.visit(
@@ -307,24 +329,36 @@ impl Demand {
         ) && page.visit(
             &mut review.waits,
             |rest| self.waits.range(rest),
-            |id, (queue, filter)| {
-                let Some(pending) = requests.get(*id) else {
+            |id,
+             Wait {
+                 queue,
+                 filter,
+                 is_covered,
+             }| {
+                let Some(pending) = requests
+                    .get(*id)
+                    .filter(|_| !is_covered || counts.is_some())
+                else {
                     return ended.push(*id);
                 };
                 review.is_unsettled = true;
                 if let Pending::Get(get) = pending
-                    && counts((*queue, filter), get.connection)
+                    && counts.is_some_and(|it| it((*queue, filter), get.connection))
                     && let Some(interest) = self
                         .interests
                         .get_mut(queue)
                         .and_then(|all| all.get_mut(filter))
                 {
-                    interest.note_unserved(get.connection).is_waiting = true;
+                    interest.note_unserved(get.connection, true, now);
                 }
             },
         );
         let closed = closed.iter().filter_map(|key| self.handles.remove(key));
-        let ended = ended.iter().filter_map(|id| self.waits.remove(id));
+        let ended = ended
+            .iter()
+            .filter_map(|id| self.waits.remove(id))
+            .filter(|it| !it.is_covered)
+            .map(|it| (it.queue, it.filter));
         for (queue, filter) in closed.chain(ended) {
             if let Some(interest) = self
                 .interests
@@ -424,7 +458,7 @@ impl Demand {
     pub(super) fn forget(&mut self, queue: ObjectId) {
         self.interests.remove(&queue);
         self.handles.retain(|_, held| held.0 != queue);
-        self.waits.retain(|_, held| held.0 != queue);
+        self.waits.retain(|_, wait| wait.queue != queue);
     }
 
     pub(super) fn has_handles(&self, connection: ConnectionId) -> bool {
@@ -433,10 +467,16 @@ impl Demand {
     }
 
     /// The strongest claim of a consumer on a message.
-    pub(super) fn claim(&self, queue: ObjectId, message: &QueuedFields<'_>) -> Option<Claim> {
+    pub(super) fn claim(
+        &self,
+        queue: ObjectId,
+        message: &QueuedFields<'_>,
+        is_served: impl Fn(&ConsumerFilter) -> bool,
+    ) -> Option<Claim> {
         self.interests
             .get(&queue)?
             .matching(message)
+            .filter(|(filter, _)| is_served(filter))
             .map(|(filter, interest)| Claim::of(filter, interest.keeps))
             .max()
     }

@@ -45,9 +45,13 @@ impl KeptQueues {
         self.until.is_empty()
     }
 
+    pub(super) fn is_overridden(&self) -> bool {
+        !self.overridden_by.is_empty()
+    }
+
     pub(super) fn contains(&self, queue: ObjectId) -> bool {
         let first = self.until.range((queue, Reason::ExclusiveInput)..).next();
-        self.overridden_by.is_empty() && first.is_some_and(|((it, _), _)| *it == queue)
+        !self.is_overridden() && first.is_some_and(|((it, _), _)| *it == queue)
     }
 
     /// Whether a connection expects a reply there. A hand-over does not change that.

@@ -6,8 +6,8 @@
 //!   stronger claim than the one by which it keeps messages. So claims move no message twice while the consumers stay the same.
 //! - Between equal claims a message moves only from busy consumers to an idle one, which then takes at least one message.
 //!   A new one may also move once to a slow consumer whose turn it is.
-//! - A suspended member passes on all that can move, except what its consumers have attracted or ask for by id, and its
-//!   [`KeptQueues`] until a hand-over overrides them. It announces only the consumers whose gets find nothing.
+//! - A suspended member passes on all that can move, except what its consumers have attracted. Until a hand-over overrides
+//!   that, it also keeps its [`KeptQueues`] and what they ask for by id. It announces only the consumers whose gets find nothing.
 //! - A queue whose own consumers take every message in time has no scan.
 //! - A recalled message returns to its place. From the first one until the last, its member is sent nothing.
 //! - Nothing here survives a restart.
@@ -56,6 +56,7 @@ use sharing::Sharing;
 use split_groups::SplitGroups;
 
 pub(crate) use peers::{Choice, Target, Wish};
+pub(crate) use remaining::Drain;
 pub(crate) use scan::{Found, Scan};
 pub(crate) use split_groups::Split;
 
@@ -118,6 +119,10 @@ impl Claim {
 /// The message id or correlation id that a selector asks for.
 fn selected_id(filter: &ConsumerFilter) -> Option<(JmsId, [u32; 2])> {
     Equality::of(filter.parsed_selector()?)?.id()
+}
+
+fn asks_for_id(filter: &ConsumerFilter) -> bool {
+    filter.has_ids() || selected_id(filter).is_some()
 }
 
 /// Whether a queue exchanges messages with the queues of its name on other members.
@@ -272,11 +277,11 @@ impl Redistribution {
             && let Some(connection) = self.demand.note_arrival(queue.id(), &wish.message)
         {
             self.remaining
-                .note_arrival((queue.id(), sequence), connection);
+                .note_arrival((queue.id(), sequence), connection, now);
         }
         // The sender's knowledge was out of date, and ours may be too.
         if self
-            .claim_here(queue.id(), wish, self.is_drained(queue.id(), [sequence]))
+            .claim_here(queue.id(), wish, self.drain_of(queue.id(), [sequence]))
             .is_none()
         {
             self.rests.insert(queue.id(), now.saturating_add(MOVE_REST));
@@ -294,25 +299,17 @@ impl Redistribution {
         }
     }
 
-    /// Whether these messages, which move together, must leave a suspended member.
-    pub(crate) fn is_drained(
-        &self,
-        queue: ObjectId,
-        messages: impl IntoIterator<Item = Sequence>,
-    ) -> bool {
-        let is_attracted = |sequence| self.remaining.has_attracted((queue, sequence));
-        self.drains(queue) && !messages.into_iter().any(is_attracted)
-    }
-
-    /// The claim by which this member keeps a message. Only a get by id keeps one that [`Self::is_drained`].
+    /// The claim by which this member keeps a message.
     pub(crate) fn claim_here(
         &self,
         queue: ObjectId,
         wish: &Wish<'_>,
-        is_drained: bool,
+        drain: Drain,
     ) -> Option<Claim> {
-        let claim = self.demand.claim(queue, &wish.message);
-        claim.filter(|it| it.by_id || !is_drained)
+        let is_served = |it: &ConsumerFilter| {
+            drain == Drain::Skips || (!self.kept.is_overridden() && asks_for_id(it))
+        };
+        self.demand.claim(queue, &wish.message, is_served)
     }
 
     /// Messages that a scan judges in one turn: fewer beside many selectors that no index can rule out.

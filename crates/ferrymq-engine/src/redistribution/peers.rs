@@ -287,22 +287,19 @@ impl Peers {
         members.collect()
     }
 
-    /// Chooses a member whose idle consumers have at least this readiness, and have had fewer than `each` messages each.
-    /// Those that a suspended member announces with the weakest claim count only if the backlog `is_stalled`.
+    /// Chooses a member whose idle consumers have this claim and at least this readiness, and have had fewer than `each` messages each.
     pub(super) fn choose_idle(
         &mut self,
         queues: &Queues,
         queue: &QueueName,
-        filter: &ConsumerFilter,
+        (filter, claim): (&ConsumerFilter, Readiness),
         (least, each): (Readiness, u32),
-        is_stalled: bool,
         now: Timestamp,
     ) -> Option<Target> {
         let candidates =
             self.usable(queue).filter_map(|(name, member, credit)| {
-                let counts =
-                    is_stalled || credit.consumers.get(filter) == Some(&Readiness::Waiting);
-                let (readiness, consumers) = *credit.idle.get(filter).filter(|_| counts)?;
+                let has_claim = credit.consumers.get(filter) == Some(&claim);
+                let (readiness, consumers) = *credit.idle.get(filter).filter(|_| has_claim)?;
                 let depth = queues.get(member.transmission_queue)?.in_flight();
                 let shared = credit.shared(readiness, depth, each, now);
                 let has_room = depth < MOVE_WINDOW && credit.used < credit.room;

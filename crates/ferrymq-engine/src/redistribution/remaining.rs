@@ -5,10 +5,10 @@ use ferrymq_types::{ObjectId, Sequence, Timestamp};
 use super::demand::Misses;
 use super::kept_queues::KeptQueues;
 use super::sharing::is_within;
-use super::{Redistribution, selected_id};
+use super::{Redistribution, asks_for_id};
 use crate::api::{ConnectionId, ConsumerFilter, Readiness};
 use crate::connections::Connections;
-use crate::limits::LEAVE_WAIT;
+use crate::limits::{BACKLOG_STALL, LEAVE_WAIT};
 use crate::queues::Queues;
 use crate::work::{BTreeMap, Bookmark, Page};
 
@@ -17,13 +17,31 @@ pub(super) struct Remaining {
     suspended_at: Timestamp,
     /// When each connection last said that it is about to leave.
     leaving: BTreeMap<ConnectionId, Timestamp>,
-    /// The messages that came for a get, with its connection.
-    attracted: BTreeMap<(ObjectId, Sequence), ConnectionId>,
+    attracted: BTreeMap<(ObjectId, Sequence), Attracted>,
+}
+
+/// A message that came for a get of this connection.
+#[derive(Debug)]
+struct Attracted {
+    connection: ConnectionId,
+    /// `None` once it has waited for [`BACKLOG_STALL`].
+    arrived_at: Option<Timestamp>,
+}
+
+/// What a drain does with a message that no consumer here asks for by id.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Drain {
+    /// Only the claims decide.
+    Skips,
+    /// It goes to any consumer elsewhere.
+    Offers,
+    /// It leaves, even for a member without a consumer.
+    Moves,
 }
 
 /// A consumer that asks for an id may have sent its request through another connection.
 fn awaits_reply(kept: &KeptQueues, queue: ObjectId, filter: &ConsumerFilter) -> bool {
-    filter.has_ids() || kept.is_reply_queue(queue) || selected_id(filter).is_some()
+    kept.is_reply_queue(queue) || asks_for_id(filter)
 }
 
 /// The readiness that is announced. New work goes to the consumers of other members first.
@@ -70,34 +88,49 @@ impl Remaining {
         (will_ask && !may_leave) || awaits_reply(kept, queue, filter)
     }
 
-    pub(super) fn note_arrival(&mut self, message: (ObjectId, Sequence), connection: ConnectionId) {
-        self.attracted.insert(message, connection);
-    }
-
-    pub(super) fn has_attracted(&self, message: (ObjectId, Sequence)) -> bool {
-        self.attracted.contains_key(&message)
+    pub(super) fn note_arrival(
+        &mut self,
+        message: (ObjectId, Sequence),
+        connection: ConnectionId,
+        now: Timestamp,
+    ) {
+        self.attracted.insert(
+            message,
+            Attracted {
+                connection,
+                arrived_at: Some(now),
+            },
+        );
     }
 
     pub(super) fn has_messages(&self) -> bool {
         !self.attracted.is_empty()
     }
 
-    /// Forgets the messages that are gone, or for which `stays` is false. Returns the queues of the latter, and whether it has seen all.
+    /// Forgets the messages that are gone, or for which `stays` is false. Returns the queues to scan again, and whether it has seen all.
     pub(super) fn review(
         &mut self,
         queues: &Queues,
         (page, mark): (&mut Page, &mut Bookmark<(ObjectId, Sequence)>),
         stays: impl Fn(ObjectId, ConnectionId) -> bool,
+        now: Timestamp,
     ) -> (Vec<ObjectId>, bool) {
         let (mut ended, mut released) = (Vec::new(), Vec::new());
-        let check = |&(queue, sequence): &(ObjectId, Sequence), connection: &ConnectionId| {
+        let check = |&(queue, sequence): &(ObjectId, Sequence), message: &mut Attracted| {
             let exists = queues.entry(queue, sequence).is_some();
-            if !exists || !stays(queue, *connection) {
+            if !exists || !stays(queue, message.connection) {
                 ended.push((queue, sequence));
                 released.extend(exists.then_some(queue));
+            } else if message
+                .arrived_at
+                .take_if(|at| !is_within(Some(*at), BACKLOG_STALL, now))
+                .is_some()
+            {
+                released.push(queue);
             }
         };
-        let is_complete = page.visit(mark, |rest| self.attracted.range(rest), check);
+        let attracted = &mut self.attracted;
+        let is_complete = page.visit(mark, |rest| attracted.range_mut(rest), check);
         for message in &ended {
             self.attracted.remove(message);
         }
@@ -107,6 +140,22 @@ impl Remaining {
 }
 
 impl Redistribution {
+    /// Takes messages that move together.
+    pub(crate) fn drain_of(
+        &self,
+        queue: ObjectId,
+        messages: impl IntoIterator<Item = Sequence>,
+    ) -> Drain {
+        if !self.drains(queue) {
+            return Drain::Skips;
+        }
+        let attracted = messages
+            .into_iter()
+            .filter_map(|it| self.remaining.attracted.get(&(queue, it)));
+        let each = attracted.map(|it| it.arrived_at.map_or(Drain::Offers, |_| Drain::Skips));
+        each.min().unwrap_or(Drain::Moves)
+    }
+
     pub(crate) fn note_leaving(&mut self, connection: ConnectionId, now: Timestamp) {
         self.remaining.leaving.insert(connection, now);
     }

@@ -14,7 +14,7 @@ use super::peers::{Changed, Peers};
 use super::scan::{Purpose, ScanReview};
 use super::sharing::{Sharing, SharingReview, is_within};
 use super::{Redistribution, selected_id, serves_waiting};
-use crate::api::{Presence, RequestId, Step};
+use crate::api::{ConsumerFilter, Presence, RequestId, Step};
 use crate::catalog::Catalog;
 use crate::connections::Connections;
 use crate::limits::{MOVE_REST, PRESENCE_INTERVAL};
@@ -173,16 +173,16 @@ impl Redistribution {
             Some((_, review)) => review,
             None => self.begin_review(now),
         };
+        let counts = |consumer: (ObjectId, &ConsumerFilter), connection| {
+            self.remaining.counts(&self.kept, consumer, connection, now)
+        };
         if !review.knows_demand
             && self.demand.review_holders(
                 connections,
                 requests,
                 (&mut *page, &mut review.demand),
                 now,
-                |consumer, connection| {
-                    self.is_suspended
-                        && self.remaining.counts(&self.kept, consumer, connection, now)
-                },
+                self.is_suspended.then_some(&counts),
             )
             && self.review_kept(catalog, queues, connections, (&mut *page, &mut review), now)
             && self.review_interests(catalog, queues, connections, (&mut *page, &mut review), now)
@@ -253,7 +253,7 @@ impl Redistribution {
         };
         let (unwanted, has_all_messages) =
             self.remaining
-                .review(queues, (page, &mut review.attracted), stays);
+                .review(queues, (page, &mut review.attracted), stays, now);
         if self.is_suspended {
             for queue in released.into_iter().chain(unwanted) {
                 self.aim(catalog, queues, queue, Cause::Anything);

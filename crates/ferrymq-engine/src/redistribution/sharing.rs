@@ -54,13 +54,20 @@ struct Load {
     /// Since when an arrival has waited for any get.
     unasked_since: Option<Timestamp>,
     backlog_since: Option<Timestamp>,
-    /// The first message of the backlog, and since when no get has taken one from that place.
-    head: Option<(Sequence, Timestamp)>,
-    /// A get has begun since the last review.
-    is_asked: bool,
+    /// For each idle filter whose share has found no member.
+    stalls: BTreeMap<ConsumerFilter, Stall>,
     prefetch: Prefetch,
     /// One for each filter of the other members, so that a busy consumer does not hold up the search for an idle one.
     scans: Filters<Scan>,
+}
+
+/// Since when only consumers on suspended members have taken the first message that a filter matches.
+#[derive(Debug)]
+struct Stall {
+    since: Timestamp,
+    /// That message, unless it was just sent to one of them.
+    first: Option<Sequence>,
+    seen_at: Timestamp,
 }
 
 #[derive(Debug, Default)]
@@ -165,13 +172,8 @@ impl Load {
         let first = queue.find(&Wanted::new(MatchIds::default()), None, &BTreeSet::new());
         let is_behind = first.is_some_and(|key| key.sequence <= aged);
         self.backlog_since = is_behind.then_some(self.backlog_since.unwrap_or(now));
-        let is_asked = std::mem::take(&mut self.is_asked);
-        self.head = first.map(|key| {
-            let stalled = self
-                .head
-                .filter(|(head, _)| *head == key.sequence || !is_asked);
-            (key.sequence, stalled.map_or(now, |(_, since)| since))
-        });
+        self.stalls
+            .retain(|_, it| is_within(Some(it.seen_at), BACKLOG_STALL, now));
         self.selecting_since = waiting.selecting_since;
         self.prefetch.review(queue, waiting.has_lag, now);
         self.note_idle(waiting.idle, now);
@@ -253,7 +255,7 @@ impl Sharing {
 
     pub(super) fn note_get(&mut self, queue: ObjectId) {
         if let Some(load) = self.loads.get_mut(&queue) {
-            (load.unasked_since, load.is_asked) = (None, true);
+            load.unasked_since = None;
         }
     }
 
@@ -410,16 +412,35 @@ impl Redistribution {
         queues: &Queues,
         queue: &QueueState,
         filter: &ConsumerFilter,
+        message: Sequence,
         now: Timestamp,
     ) -> Option<Target> {
-        let load = self.sharing.loads.get(&queue.id())?;
+        let load = self.sharing.loads.get_mut(&queue.id())?;
         let least = load.yields_to(now)?;
-        let is_stalled = load
-            .head
-            .is_some_and(|(_, since)| now.since(since) >= BACKLOG_STALL);
         let waiting = u32::try_from(queue.available_len()).unwrap_or(u32::MAX);
         let each = waiting.div_ceil(queue.inputs().max(1)).min(SHARE_MAX);
-        self.peers
-            .choose_idle(queues, queue.name(), filter, (least, each), is_stalled, now)
+        let mut choose = |claim| {
+            self.peers
+                .choose_idle(queues, queue.name(), (filter, claim), (least, each), now)
+        };
+        let stall = load.stalls.remove(filter);
+        choose(Readiness::Waiting).or_else(|| {
+            let stall = stall.filter(|it| it.first.is_none_or(|first| first == message));
+            let since = stall.map_or(now, |it| it.since);
+            // Only a suspended member announces idle consumers with this claim.
+            let target = (now.since(since) >= BACKLOG_STALL)
+                .then(|| choose(Readiness::Polling))
+                .flatten();
+            let first = target.is_none().then_some(message);
+            load.stalls.insert(
+                filter.clone(),
+                Stall {
+                    since,
+                    first,
+                    seen_at: now,
+                },
+            );
+            target
+        })
     }
 }

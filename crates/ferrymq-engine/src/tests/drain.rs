@@ -8,12 +8,15 @@ use ferrymq_types::MessageDescriptor;
 use super::cluster::{Bench, text};
 use super::handles::{self, EXCLUSIVE};
 use super::harness::{C1, C2, correlation, get, put, queue_name};
-use super::redistribution::{arrive, bench, bench_with_group, offer, open, pass, presence, select};
+use super::redistribution::{
+    arrive, bench, bench_with_group, by_encoding, offer, open, open_selecting, pass, presence,
+    select,
+};
 use super::uniform_flow::{announce, idle};
 use crate::limits::{BACKLOG_STALL, LEAVE_WAIT, REPLY_WAIT, SUSPENDED_ROOM};
 use crate::{
-    ClientRequest, ConnectionId, ConsumerFilter, Get, Input, Offer, Readiness, Reply, Request,
-    Source,
+    ClientRequest, ConnectionId, ConsumerFilter, Get, Input, MatchIds, Offer, Readiness, Reply,
+    Request, Source,
 };
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -244,7 +247,7 @@ fn regression_a_hand_over_does_not_wait_for_the_reader_of_a_kept_queue() {
     bench
         .w
         .done(hand_over, Request::Client(ClientRequest::DrainAll));
-    assert!(!attracts(&mut bench));
+    pass(&mut bench, SECOND);
     assert_eq!(bench.waiting(), [1, 0, 0]);
     read(&mut bench);
     assert_eq!(
@@ -335,29 +338,79 @@ fn a_single_get_of_a_connection_that_has_ended_attracts_nothing() {
     assert!((0..20).all(|_| announced(&mut bench).is_none()));
 }
 
+/// The first message of the queue has no consumer, which says nothing about the others.
 #[test]
 fn a_suspended_member_gets_a_share_only_of_a_backlog_that_stalls() {
     let mut bench = bench();
     suspend(&mut bench, "QM2");
-    let slow = Request::Get(open(&mut bench));
-    bench.w.ask(C2, slow.clone());
+    let slow = open_selecting(&mut bench, by_encoding(2));
+    let filter = ConsumerFilter::new(MatchIds::default(), Some(by_encoding(2)));
     let offer = Offer {
-        room: 1,
+        room: 3,
         grant: 1,
-        consumers: [(ConsumerFilter::default(), Readiness::Polling)].into(),
-        idle: [(ConsumerFilter::default(), (Readiness::Waiting, 1))].into(),
+        consumers: [(filter.clone(), Readiness::Polling)].into(),
+        idle: [(filter, (Readiness::Waiting, 1))].into(),
     };
     announce(&mut bench, "QM2", |it| {
         it.offers = [(queue_name("U"), offer)].into()
     });
-    for _ in 0..10 {
-        bench.w.put(put("U", "x"));
+    for number in 1..20 {
+        let mut message = put("U", "x");
+        message.descriptor.encoding = number.min(2);
+        bench.w.put(message);
     }
     for _ in 0..3 {
-        bench.w.ask(C2, slow.clone());
+        bench.w.ask(C2, Request::Get(slow.clone()));
         pass(&mut bench, BACKLOG_STALL.saturating_sub(SECOND));
         assert_eq!(bench.waiting(), [0, 0, 0]);
     }
     pass(&mut bench, 2 * SECOND);
+    assert_eq!(bench.waiting(), [3, 0, 0]);
+}
+
+#[test]
+fn regression_a_handle_that_selects_an_id_keeps_its_reply_between_gets() {
+    let mut bench = bench();
+    let selector = format!("JMSCorrelationID = 'ID:{}'", "01".repeat(24));
+    open_selecting(&mut bench, std::sync::Arc::new(selector.parse().unwrap()));
+    suspend(&mut bench, "QM1");
+    select(&mut bench, &[], 100);
+    for (id, body) in [(2, "other"), (1, "reply")] {
+        let mut message = put("U", body);
+        message.descriptor.correlation_id = correlation(id);
+        bench.w.put(message);
+    }
+    assert_eq!(bench.w.browse_texts("U"), ["reply"]);
+}
+
+#[test]
+fn regression_an_idle_handle_yields_its_attracted_message_to_any_consumer() {
+    let mut bench = bench();
+    suspend(&mut bench, "QM1");
+    read(&mut bench);
+    arrive(&mut bench, put("U", "x"));
+    offer(&mut bench, "QM2", "U", Readiness::Polling);
+    pass(&mut bench, BACKLOG_STALL.saturating_sub(SECOND));
+    assert_eq!(bench.waiting(), [0, 0, 0]);
+    pass(&mut bench, 2 * SECOND);
     assert_eq!(bench.waiting(), [1, 0, 0]);
+}
+
+#[test]
+fn regression_a_waiting_handle_counts_once_and_has_its_claim_again_after_a_resume() {
+    let mut bench = bench();
+    let waiting = Get {
+        wait_until: bench.w.until(REPLY_WAIT),
+        ..open(&mut bench)
+    };
+    bench.w.ask(C2, Request::Get(waiting));
+    suspend(&mut bench, "QM1");
+    let attributes = [("RESUME", AttributeValue::List(vec!["C".into()]))]
+        .into_iter()
+        .collect();
+    bench.apply("QM1", Action::AlterQueueManager { attributes });
+    pass(&mut bench, 5 * SECOND);
+    let offer = &presence(&mut bench).offers[&queue_name("U")];
+    assert!(offer.consumers.values().eq([&Readiness::Waiting]));
+    assert!(offer.idle.values().eq([&(Readiness::Waiting, 1)]));
 }

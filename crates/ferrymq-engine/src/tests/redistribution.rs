@@ -162,6 +162,22 @@ pub(super) fn select(bench: &mut Bench, encodings: &[u8], room: u32) {
     bench.w.done(C1, Request::Client(request));
 }
 
+/// As [`open`], with a selector and after one get.
+pub(super) fn open_selecting(bench: &mut Bench, selector: Arc<ferrymq_selector::Selector>) -> Get {
+    let request = Request::Open {
+        name: ObjectName::local(queue_name("U")),
+        options: SHARED,
+        dynamic_name: None,
+        selector: Some(selector),
+    };
+    let Ok(Reply::Opened(opened)) = bench.w.answer(C2, request).1 else {
+        panic!("not opened");
+    };
+    let get = Get::of(Source::Handle(opened.handle));
+    bench.w.answer(C2, Request::Get(get.clone())).1.unwrap();
+    get
+}
+
 pub(super) fn by_encoding(encoding: u8) -> Arc<ferrymq_selector::Selector> {
     Arc::new(format!("Root.MQMD.Encoding = {encoding}").parse().unwrap())
 }
@@ -173,17 +189,7 @@ fn regression_messages_keep_their_order_when_consumers_change_during_a_search() 
     for ((backlog, room), leaves) in points.flat_map(|it| [(it, false), (it, true)]) {
         let mut bench = bench();
         if leaves {
-            let request = Request::Open {
-                name: ObjectName::local(queue_name("U")),
-                options: SHARED,
-                dynamic_name: None,
-                selector: Some(by_encoding(0)),
-            };
-            let Ok(Reply::Opened(opened)) = bench.w.answer(C2, request).1 else {
-                panic!("not opened");
-            };
-            let get = Request::Get(Get::of(Source::Handle(opened.handle)));
-            bench.w.answer(C2, get).1.unwrap();
+            open_selecting(&mut bench, by_encoding(0));
             pass(&mut bench, PRESENCE_INTERVAL);
         }
         for number in 0..=8_u8 {

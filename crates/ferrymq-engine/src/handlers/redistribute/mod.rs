@@ -30,7 +30,7 @@ use crate::jobs::Jobs;
 use crate::journal::Journal;
 use crate::limits::MOVE_SCANS_PER_STEP;
 use crate::queues::Queues;
-use crate::redistribution::{Choice, Redistribution, Scan, Target, Wish, transit};
+use crate::redistribution::{Choice, Drain, Redistribution, Scan, Target, Wish, transit};
 use crate::requests::Requests;
 use crate::routes::Routes;
 use crate::topics::Topics;
@@ -208,16 +208,14 @@ impl RedistributeHandler<'_> {
         };
         let mut later = parcel.iter().zip(&rows).skip(1);
         let sequences = parcel.iter().map(|(key, _)| key.sequence);
-        let is_drained = self.redistribution.is_drained(round.queue, sequences);
+        let drain = self.redistribution.drain_of(round.queue, sequences);
         let choice = loop {
-            let here = self
-                .redistribution
-                .claim_here(round.queue, &wish, is_drained);
+            let here = self.redistribution.claim_here(round.queue, &wish, drain);
             if here.is_some() {
                 round.scan.note_kept();
             }
             // A consumer may still claim a later message of the group.
-            let must_leave = here.is_none() && later.len() == 0 && is_drained;
+            let must_leave = here.is_none() && later.len() == 0 && drain == Drain::Moves;
             let choice =
                 self.redistribution
                     .choose(self.queues, queue.name(), &wish, here, must_leave);

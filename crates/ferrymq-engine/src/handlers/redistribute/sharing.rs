@@ -6,7 +6,7 @@ use super::{Parcel, RedistributeHandler, Round, wish_of};
 use crate::api::{ConsumerFilter, Step};
 use crate::handlers::moves::move_handler;
 use crate::queues::Woken;
-use crate::redistribution::{Claim, Scan, Split};
+use crate::redistribution::{Claim, Drain, Scan, Split};
 
 impl RedistributeHandler<'_> {
     /// Goes on with one scan for idle consumers.
@@ -63,7 +63,9 @@ impl RedistributeHandler<'_> {
             !(wish.is_addressed && filter.is_any()) && messages.any(|it| filter.matches(&it))
         };
         let queue = self.queues.get(round.queue);
-        let here = self.redistribution.claim_here(round.queue, &wish, false);
+        let here = self
+            .redistribution
+            .claim_here(round.queue, &wish, Drain::Skips);
         let may_go = only.is_none_or(selects)
             && !here.is_some_and(Claim::is_by_id)
             && queue.zip(parcel.first()).is_some_and(|(q, (key, entry))| {
@@ -73,13 +75,14 @@ impl RedistributeHandler<'_> {
         if !may_go || !self.has_bodies(step, round, parcel) {
             return;
         }
-        let Some(queue) = self.queues.get(round.queue) else {
+        let (Some(queue), Some((first, _))) = (self.queues.get(round.queue), parcel.first()) else {
             return;
         };
         let target = match only {
-            Some(only) => self
-                .redistribution
-                .choose_idle(self.queues, queue, only, step.now),
+            Some(only) => {
+                self.redistribution
+                    .choose_idle(self.queues, queue, only, first.sequence, step.now)
+            }
             None => self
                 .redistribution
                 .choose_in_turn(self.queues, queue, &wish),
