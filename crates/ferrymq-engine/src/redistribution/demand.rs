@@ -312,7 +312,7 @@ impl Demand {
         requests: &Requests,
         (page, review): (&mut Page, &mut DemandReview),
         now: Timestamp,
-        counts: Option<&impl Fn((ObjectId, &ConsumerFilter), ConnectionId) -> bool>,
+        mut counts: Option<impl FnMut(&PendingGet, &ConsumerFilter) -> bool>,
     ) -> bool {
         let (mut closed, mut ended) = (Vec::new(), Vec::new());
         let is_complete = page.visit(
@@ -329,25 +329,20 @@ impl Demand {
         ) && page.visit(
             &mut review.waits,
             |rest| self.waits.range(rest),
-            |id,
-             Wait {
-                 queue,
-                 filter,
-                 is_covered,
-             }| {
+            |id, wait| {
                 let Some(pending) = requests
                     .get(*id)
-                    .filter(|_| !is_covered || counts.is_some())
+                    .filter(|_| !wait.is_covered || counts.is_some())
                 else {
                     return ended.push(*id);
                 };
                 review.is_unsettled = true;
                 if let Pending::Get(get) = pending
-                    && counts.is_some_and(|it| it((*queue, filter), get.connection))
+                    && counts.as_mut().is_some_and(|it| it(get, &wait.filter))
                     && let Some(interest) = self
                         .interests
-                        .get_mut(queue)
-                        .and_then(|all| all.get_mut(filter))
+                        .get_mut(&wait.queue)
+                        .and_then(|all| all.get_mut(&wait.filter))
                 {
                     interest.note_unserved(get.connection, true, now);
                 }

@@ -232,8 +232,7 @@ impl Redistribution {
     ) {
         if self.is_member() {
             let counts = self.is_suspended.then_some(|filter: &ConsumerFilter| {
-                self.remaining
-                    .counts(&self.kept, (get.queue, filter), get.connection, now)
+                self.remaining.counts(&self.kept, get, filter, now)
             });
             let is_new = self.demand.note_miss(get, waiting, counts, now)
                 || (demand::takes_any_match(get)

@@ -1,6 +1,6 @@
 //! The consumers that remain on a suspended member. A get that finds nothing attracts a few messages, which the drain then skips.
 
-use ferrymq_types::{ObjectId, Sequence, Timestamp};
+use ferrymq_types::{ObjectId, Sequence, Timestamp, UnitOfWorkId};
 
 use super::demand::Misses;
 use super::kept_queues::KeptQueues;
@@ -8,8 +8,10 @@ use super::sharing::is_within;
 use super::{Redistribution, asks_for_id};
 use crate::api::{ConnectionId, ConsumerFilter, Readiness};
 use crate::connections::Connections;
-use crate::limits::{BACKLOG_STALL, LEAVE_WAIT};
+use crate::limits::{BACKLOG_STALL, LEAVE_WAIT, SUSPENDED_ROOM};
 use crate::queues::Queues;
+use crate::requests::PendingGet;
+use crate::transactions::Transactions;
 use crate::work::{BTreeMap, Bookmark, Page};
 
 #[derive(Debug, Default)]
@@ -17,6 +19,8 @@ pub(super) struct Remaining {
     suspended_at: Timestamp,
     /// When each connection last said that it is about to leave.
     leaving: BTreeMap<ConnectionId, Timestamp>,
+    /// How many messages each prefetching consumer has acknowledged, and since when.
+    acknowledged: BTreeMap<ConnectionId, BTreeMap<UnitOfWorkId, (u64, Timestamp)>>,
     attracted: BTreeMap<(ObjectId, Sequence), Attracted>,
 }
 
@@ -63,16 +67,43 @@ impl Remaining {
         self.suspended_at = now;
     }
 
-    /// Whether a get of this connection counts in [`Misses`].
+    /// Whether a get counts in [`Misses`].
     pub(super) fn counts(
         &self,
         kept: &KeptQueues,
-        (queue, filter): (ObjectId, &ConsumerFilter),
-        connection: ConnectionId,
+        get: &PendingGet,
+        filter: &ConsumerFilter,
         now: Timestamp,
     ) -> bool {
-        !is_within(self.leaving.get(&connection).copied(), LEAVE_WAIT, now)
-            || awaits_reply(kept, queue, filter)
+        !is_within(self.leaving.get(&get.connection).copied(), LEAVE_WAIT, now)
+            || awaits_reply(kept, get.queue, filter)
+    }
+
+    /// Whether a waiting get would only fill a prefetch buffer. A consumer that acknowledges nothing may need more for its batch.
+    pub(super) fn has_enough(
+        &mut self,
+        transactions: &Transactions,
+        get: &PendingGet,
+        now: Timestamp,
+    ) -> bool {
+        let unit = get.get.syncpoint.filter(|_| get.get.many.is_some());
+        let Some((id, unit)) = unit.and_then(|id| Some((id, transactions.get(id)?))) else {
+            return false;
+        };
+        let held = unit.gets.len() as u64;
+        if held < u64::from(SUSPENDED_ROOM) {
+            return false;
+        }
+        let units = self.acknowledged.entry(get.connection).or_default();
+        if !units.contains_key(&id) {
+            units.retain(|id, _| transactions.is_open(*id));
+        }
+        let count = unit.got.saturating_sub(held);
+        let last = units.entry(id).or_insert((count, now));
+        if last.0 != count {
+            *last = (count, now);
+        }
+        is_within(Some(last.1), BACKLOG_STALL, now)
     }
 
     /// Whether these consumers are announced. Messages for one that leaves would only move twice, and lose their place.
@@ -162,6 +193,7 @@ impl Redistribution {
 
     pub(crate) fn note_disconnect(&mut self, connection: ConnectionId, now: Timestamp) {
         self.remaining.leaving.remove(&connection);
+        self.remaining.acknowledged.remove(&connection);
         self.end_drain_all(connection, now);
     }
 }

@@ -19,7 +19,7 @@ use crate::catalog::Catalog;
 use crate::connections::Connections;
 use crate::limits::{MOVE_REST, PRESENCE_INTERVAL};
 use crate::queues::{Queues, Wanted};
-use crate::requests::{Pending, Requests};
+use crate::requests::{Pending, PendingGet, Requests};
 use crate::routes::Routes;
 use crate::transactions::Transactions;
 use crate::work::{BTreeSet, Bookmark, Page};
@@ -173,8 +173,9 @@ impl Redistribution {
             Some((_, review)) => review,
             None => self.begin_review(now),
         };
-        let counts = |consumer: (ObjectId, &ConsumerFilter), connection| {
-            self.remaining.counts(&self.kept, consumer, connection, now)
+        let counts = |get: &PendingGet, filter: &ConsumerFilter| {
+            !self.remaining.has_enough(transactions, get, now)
+                && self.remaining.counts(&self.kept, get, filter, now)
         };
         if !review.knows_demand
             && self.demand.review_holders(
@@ -182,7 +183,7 @@ impl Redistribution {
                 requests,
                 (&mut *page, &mut review.demand),
                 now,
-                self.is_suspended.then_some(&counts),
+                self.is_suspended.then_some(counts),
             )
             && self.review_kept(catalog, queues, connections, (&mut *page, &mut review), now)
             && self.review_interests(catalog, queues, connections, (&mut *page, &mut review), now)

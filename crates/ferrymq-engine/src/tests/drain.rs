@@ -12,7 +12,7 @@ use super::redistribution::{
     arrive, bench, bench_with_group, by_encoding, offer, open, open_selecting, pass, presence,
     select,
 };
-use super::uniform_flow::{announce, idle};
+use super::uniform_flow::{PREFETCH, announce, consume, idle};
 use crate::limits::{BACKLOG_STALL, LEAVE_WAIT, REPLY_WAIT, SUSPENDED_ROOM};
 use crate::{
     ClientRequest, ConnectionId, ConsumerFilter, Get, Input, MatchIds, Offer, Readiness, Reply,
@@ -413,4 +413,20 @@ fn regression_a_waiting_handle_counts_once_and_has_its_claim_again_after_a_resum
     let offer = &presence(&mut bench).offers[&queue_name("U")];
     assert!(offer.consumers.values().eq([&Readiness::Waiting]));
     assert!(offer.idle.values().eq([&(Readiness::Waiting, 1)]));
+}
+
+#[test]
+fn regression_a_consumer_with_prefetched_messages_attracts_more_only_when_it_stalls() {
+    let mut bench = bench();
+    let get = consume(&mut bench, PREFETCH);
+    suspend(&mut bench, "QM1");
+    pass(&mut bench, LEAVE_WAIT);
+    for _ in 0..SUSPENDED_ROOM {
+        assert_eq!(announced(&mut bench), Some(Readiness::Polling));
+        bench.w.put(put("U", "x"));
+        bench.w.ask(C2, Request::Get(get.clone()));
+    }
+    assert_eq!(announced(&mut bench), None);
+    pass(&mut bench, BACKLOG_STALL);
+    assert_eq!(announced(&mut bench), Some(Readiness::Polling));
 }

@@ -49,7 +49,7 @@ fn is_idle(bench: &mut Bench) -> bool {
 }
 
 /// A consumer of `U` waits under syncpoint. Returns its get.
-fn consume(bench: &mut Bench, many: Option<Many>) -> Get {
+pub(super) fn consume(bench: &mut Bench, many: Option<Many>) -> Get {
     bench.w.begin(C2, unit(2));
     let wait_until = bench.w.until(HOUR);
     let get = Get {
@@ -393,7 +393,7 @@ fn regression_an_uncommitted_or_delayed_put_does_not_make_its_member_seem_stalle
     assert_eq!(bench.w.depth("U"), 0);
 }
 
-const PREFETCH: Option<Many> = Some(Many {
+pub(super) const PREFETCH: Option<Many> = Some(Many {
     messages_max: 256,
     bytes_max: 1_000_000,
 });
