@@ -4,9 +4,10 @@
 
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
+use std::time::Duration;
 
 use ferrymq_selector::QueuedFields;
-use ferrymq_types::{ObjectId, Timestamp};
+use ferrymq_types::{ObjectId, Timestamp, UnitOfWorkId};
 
 use super::Claim;
 use super::filters::Filters;
@@ -74,6 +75,10 @@ struct Interest {
     keeps: Readiness,
     is_reviewed: bool,
     unserved: Option<Unserved>,
+    /// When a get on a suspended member ended without a message, until the next one finds nothing.
+    gave_up: Option<Timestamp>,
+    /// The time between the last two such gets.
+    pause: Duration,
 }
 
 /// The gets of an interest that have found nothing on a suspended member.
@@ -176,6 +181,11 @@ pub(super) fn takes_any_match(get: &PendingGet) -> bool {
     matches!(get.wanted.reach, Reach::Get(_)) && !has_ids(&get.wanted)
 }
 
+/// The unit of work that holds the messages of a consumer that prefetches.
+pub(super) fn prefetch_unit(get: &PendingGet) -> Option<UnitOfWorkId> {
+    get.get.syncpoint.filter(|_| get.get.many.is_some())
+}
+
 pub(super) fn filter_of(get: &PendingGet, ids: MatchIds) -> ConsumerFilter {
     let selector = get.walk.as_ref().map(|walk| Arc::clone(walk.selector()));
     let numbered = later_number(get).and_then(|number| {
@@ -235,7 +245,11 @@ impl Demand {
         let counts = counts.is_some_and(|counts| counts(&filter));
         let is_new =
             (counts && waiting.is_some()) || (filter.is_any() && interest.announces(now).is_none());
+        if let Some(at) = interest.gave_up.take() {
+            interest.pause = now.since(at);
+        }
         if counts && waiting.is_none() {
+            interest.gave_up = Some(now);
             interest.note_unserved(get.connection, false, now);
         }
         // A requester that gets its reply asks for that id no more.
@@ -258,21 +272,22 @@ impl Demand {
         is_new
     }
 
-    /// A message has arrived on a suspended member. Returns a connection that has lacked it.
+    /// A message has arrived on a suspended member. Returns a connection that has lacked it, and the pause between its gets.
     pub(super) fn note_arrival(
         &mut self,
         queue: ObjectId,
         message: &QueuedFields<'_>,
-    ) -> Option<ConnectionId> {
+    ) -> Option<(ConnectionId, Duration)> {
         let interests = self.interests.get_mut(&queue)?;
-        let mut connection = None;
+        let mut consumer = None;
         for filter in Vec::from_iter(interests.matching(message).map(|it| it.0.clone())) {
-            if let Some(unserved) = &mut interests.get_mut(&filter)?.unserved {
+            let interest = interests.get_mut(&filter)?;
+            if let Some(unserved) = &mut interest.unserved {
                 unserved.ended = None;
-                connection = Some(unserved.connection);
+                consumer = Some((unserved.connection, interest.pause));
             }
         }
-        connection
+        consumer
     }
 
     /// The interest of a get that is made now; `None` if the queue has too many.
@@ -297,6 +312,8 @@ impl Demand {
             keeps: Readiness::Waiting,
             is_reviewed: false,
             unserved: None,
+            gave_up: None,
+            pause: Duration::ZERO,
         });
         interest.used = now;
         interest.is_reviewed &= interest.keeps == Readiness::Waiting;

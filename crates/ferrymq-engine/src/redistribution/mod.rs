@@ -49,7 +49,7 @@ use demand::Demand;
 use kept_queues::KeptQueues;
 use pauses::Pauses;
 use peers::Peers;
-use remaining::Remaining;
+use remaining::{Remaining, awaits_reply};
 use review::{Former, Review};
 use scan::Scans;
 use sharing::Sharing;
@@ -232,7 +232,8 @@ impl Redistribution {
     ) {
         if self.is_member() {
             let counts = self.is_suspended.then_some(|filter: &ConsumerFilter| {
-                self.remaining.counts(&self.kept, get, filter, now)
+                !self.remaining.is_leaving(get.connection, now)
+                    || awaits_reply(&self.kept, get.queue, filter)
             });
             let is_new = self.demand.note_miss(get, waiting, counts, now)
                 || (demand::takes_any_match(get)
@@ -273,10 +274,10 @@ impl Redistribution {
         now: Timestamp,
     ) {
         if self.is_suspended
-            && let Some(connection) = self.demand.note_arrival(queue.id(), &wish.message)
+            && let Some(consumer) = self.demand.note_arrival(queue.id(), &wish.message)
         {
             self.remaining
-                .note_arrival((queue.id(), sequence), connection, now);
+                .note_arrival((queue.id(), sequence), consumer, now);
         }
         // The sender's knowledge was out of date, and ours may be too.
         if self

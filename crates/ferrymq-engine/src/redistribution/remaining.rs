@@ -1,8 +1,10 @@
 //! The consumers that remain on a suspended member. A get that finds nothing attracts a few messages, which the drain then skips.
 
+use std::time::Duration;
+
 use ferrymq_types::{ObjectId, Sequence, Timestamp, UnitOfWorkId};
 
-use super::demand::Misses;
+use super::demand::{Misses, prefetch_unit};
 use super::kept_queues::KeptQueues;
 use super::sharing::is_within;
 use super::{Redistribution, asks_for_id};
@@ -19,17 +21,27 @@ pub(super) struct Remaining {
     suspended_at: Timestamp,
     /// When each connection last said that it is about to leave.
     leaving: BTreeMap<ConnectionId, Timestamp>,
-    /// How many messages each prefetching consumer has acknowledged, and since when.
-    acknowledged: BTreeMap<ConnectionId, BTreeMap<UnitOfWorkId, (u64, Timestamp)>>,
+    acknowledged: BTreeMap<ConnectionId, BTreeMap<UnitOfWorkId, Acknowledged>>,
     attracted: BTreeMap<(ObjectId, Sequence), Attracted>,
+}
+
+/// The messages that a prefetching consumer has acknowledged.
+#[derive(Debug)]
+struct Acknowledged {
+    count: u64,
+    /// When `count` last grew, and by how many.
+    at: Timestamp,
+    batch: u64,
 }
 
 /// A message that came for a get of this connection.
 #[derive(Debug)]
 struct Attracted {
     connection: ConnectionId,
-    /// `None` once it has waited for [`BACKLOG_STALL`].
+    /// `None` once it has waited for `patience`.
     arrived_at: Option<Timestamp>,
+    /// Longer than the pause of a slow poller, or two of them could take it from each other for ever.
+    patience: Duration,
 }
 
 /// What a drain does with a message that no consumer here asks for by id.
@@ -44,7 +56,7 @@ pub(crate) enum Drain {
 }
 
 /// A consumer that asks for an id may have sent its request through another connection.
-fn awaits_reply(kept: &KeptQueues, queue: ObjectId, filter: &ConsumerFilter) -> bool {
+pub(super) fn awaits_reply(kept: &KeptQueues, queue: ObjectId, filter: &ConsumerFilter) -> bool {
     kept.is_reply_queue(queue) || asks_for_id(filter)
 }
 
@@ -67,16 +79,8 @@ impl Remaining {
         self.suspended_at = now;
     }
 
-    /// Whether a get counts in [`Misses`].
-    pub(super) fn counts(
-        &self,
-        kept: &KeptQueues,
-        get: &PendingGet,
-        filter: &ConsumerFilter,
-        now: Timestamp,
-    ) -> bool {
-        !is_within(self.leaving.get(&get.connection).copied(), LEAVE_WAIT, now)
-            || awaits_reply(kept, get.queue, filter)
+    pub(super) fn is_leaving(&self, connection: ConnectionId, now: Timestamp) -> bool {
+        is_within(self.leaving.get(&connection).copied(), LEAVE_WAIT, now)
     }
 
     /// Whether a waiting get would only fill a prefetch buffer. A consumer that acknowledges nothing may need more for its batch.
@@ -86,8 +90,8 @@ impl Remaining {
         get: &PendingGet,
         now: Timestamp,
     ) -> bool {
-        let unit = get.get.syncpoint.filter(|_| get.get.many.is_some());
-        let Some((id, unit)) = unit.and_then(|id| Some((id, transactions.get(id)?))) else {
+        let Some((id, unit)) = prefetch_unit(get).and_then(|id| Some((id, transactions.get(id)?)))
+        else {
             return false;
         };
         let held = unit.gets.len() as u64;
@@ -99,11 +103,16 @@ impl Remaining {
             units.retain(|id, _| transactions.is_open(*id));
         }
         let count = unit.got.saturating_sub(held);
-        let last = units.entry(id).or_insert((count, now));
-        if last.0 != count {
-            *last = (count, now);
+        let with = |batch| Acknowledged {
+            count,
+            at: now,
+            batch,
+        };
+        let last = units.entry(id).or_insert_with(|| with(0));
+        if last.count != count {
+            *last = with(count.saturating_sub(last.count));
         }
-        is_within(Some(last.1), BACKLOG_STALL, now)
+        held >= last.batch && is_within(Some(last.at), BACKLOG_STALL, now)
     }
 
     /// Whether these consumers are announced. Messages for one that leaves would only move twice, and lose their place.
@@ -122,7 +131,7 @@ impl Remaining {
     pub(super) fn note_arrival(
         &mut self,
         message: (ObjectId, Sequence),
-        connection: ConnectionId,
+        (connection, pause): (ConnectionId, Duration),
         now: Timestamp,
     ) {
         self.attracted.insert(
@@ -130,6 +139,7 @@ impl Remaining {
             Attracted {
                 connection,
                 arrived_at: Some(now),
+                patience: BACKLOG_STALL.saturating_add(pause),
             },
         );
     }
@@ -154,7 +164,7 @@ impl Remaining {
                 released.extend(exists.then_some(queue));
             } else if message
                 .arrived_at
-                .take_if(|at| !is_within(Some(*at), BACKLOG_STALL, now))
+                .take_if(|at| !is_within(Some(*at), message.patience, now))
                 .is_some()
             {
                 released.push(queue);
@@ -171,7 +181,7 @@ impl Remaining {
 }
 
 impl Redistribution {
-    /// Takes messages that move together.
+    /// Judges a message, or a group that moves as a whole.
     pub(crate) fn drain_of(
         &self,
         queue: ObjectId,

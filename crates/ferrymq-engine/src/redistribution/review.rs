@@ -11,6 +11,7 @@ use super::announcement::Draft;
 use super::demand::{Demand, DemandReview};
 use super::kept_queues::Reason;
 use super::peers::{Changed, Peers};
+use super::remaining::awaits_reply;
 use super::scan::{Purpose, ScanReview};
 use super::sharing::{Sharing, SharingReview, is_within};
 use super::{Redistribution, selected_id, serves_waiting};
@@ -174,8 +175,9 @@ impl Redistribution {
             None => self.begin_review(now),
         };
         let counts = |get: &PendingGet, filter: &ConsumerFilter| {
-            !self.remaining.has_enough(transactions, get, now)
-                && self.remaining.counts(&self.kept, get, filter, now)
+            awaits_reply(&self.kept, get.queue, filter)
+                || !(self.remaining.is_leaving(get.connection, now)
+                    || self.remaining.has_enough(transactions, get, now))
         };
         if !review.knows_demand
             && self.demand.review_holders(

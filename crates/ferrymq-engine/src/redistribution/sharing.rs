@@ -9,7 +9,7 @@ use ferrymq_selector::QueuedFields;
 use ferrymq_types::{ObjectId, Sequence, Timestamp};
 
 use super::announcement::Draft;
-use super::demand::{Demand, filter_of, takes_any_match};
+use super::demand::{Demand, filter_of, prefetch_unit, takes_any_match};
 use super::filters::Filters;
 use super::prefetch::Prefetch;
 use super::scan::{Purpose, Scan};
@@ -56,6 +56,8 @@ struct Load {
     backlog_since: Option<Timestamp>,
     /// For each idle filter whose share has found no member.
     stalls: BTreeMap<ConsumerFilter, Stall>,
+    /// Counts the gets, to tell a message that one took from a message that expired.
+    gets: u64,
     prefetch: Prefetch,
     /// One for each filter of the other members, so that a busy consumer does not hold up the search for an idle one.
     scans: Filters<Scan>,
@@ -68,6 +70,7 @@ struct Stall {
     /// That message, unless it was just sent to one of them.
     first: Option<Sequence>,
     seen_at: Timestamp,
+    gets: u64,
 }
 
 #[derive(Debug, Default)]
@@ -108,8 +111,7 @@ impl Waiting {
         now: Timestamp,
     ) {
         // The get of a consumer that prefetches also waits while the application works.
-        let unit = get.get.syncpoint.filter(|_| get.get.many.is_some());
-        let oldest = unit.and_then(|id| transactions.get(id)?.gets.keys().next());
+        let oldest = prefetch_unit(get).and_then(|id| transactions.get(id)?.gets.keys().next());
         self.has_lag |= oldest.is_some_and(|oldest| oldest <= aged);
         let mut lacks_work = oldest.is_none() || !is_within(load.available_at, UNSETTLED_IDLE, now);
         if oldest.is_some() && get.walk.is_some() {
@@ -256,6 +258,7 @@ impl Sharing {
     pub(super) fn note_get(&mut self, queue: ObjectId) {
         if let Some(load) = self.loads.get_mut(&queue) {
             load.unasked_since = None;
+            load.gets = load.gets.wrapping_add(1);
         }
     }
 
@@ -425,7 +428,8 @@ impl Redistribution {
         };
         let stall = load.stalls.remove(filter);
         choose(Readiness::Waiting).or_else(|| {
-            let stall = stall.filter(|it| it.first.is_none_or(|first| first == message));
+            let stall = stall
+                .filter(|it| it.gets == load.gets || it.first.is_none_or(|first| first == message));
             let since = stall.map_or(now, |it| it.since);
             // Only a suspended member announces idle consumers with this claim.
             let target = (now.since(since) >= BACKLOG_STALL)
@@ -438,6 +442,7 @@ impl Redistribution {
                     since,
                     first,
                     seen_at: now,
+                    gets: load.gets,
                 },
             );
             target

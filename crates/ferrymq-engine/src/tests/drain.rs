@@ -7,7 +7,7 @@ use ferrymq_types::MessageDescriptor;
 
 use super::cluster::{Bench, text};
 use super::handles::{self, EXCLUSIVE};
-use super::harness::{C1, C2, correlation, get, put, queue_name};
+use super::harness::{C1, C2, correlation, get, put, queue_name, unit};
 use super::redistribution::{
     arrive, bench, bench_with_group, by_encoding, offer, open, open_selecting, pass, presence,
     select,
@@ -16,7 +16,7 @@ use super::uniform_flow::{PREFETCH, announce, consume, idle};
 use crate::limits::{BACKLOG_STALL, LEAVE_WAIT, REPLY_WAIT, SUSPENDED_ROOM};
 use crate::{
     ClientRequest, ConnectionId, ConsumerFilter, Get, Input, MatchIds, Offer, Readiness, Reply,
-    Request, Source,
+    Request, Settlement, Source,
 };
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -357,6 +357,8 @@ fn a_suspended_member_gets_a_share_only_of_a_backlog_that_stalls() {
     for number in 1..20 {
         let mut message = put("U", "x");
         message.descriptor.encoding = number.min(2);
+        // One expires during the stall.
+        message.descriptor.expires_at = bench.w.until(2 * BACKLOG_STALL).filter(|_| number == 5);
         bench.w.put(message);
     }
     for _ in 0..3 {
@@ -384,16 +386,21 @@ fn regression_a_handle_that_selects_an_id_keeps_its_reply_between_gets() {
 }
 
 #[test]
-fn regression_an_idle_handle_yields_its_attracted_message_to_any_consumer() {
-    let mut bench = bench();
-    suspend(&mut bench, "QM1");
-    read(&mut bench);
-    arrive(&mut bench, put("U", "x"));
-    offer(&mut bench, "QM2", "U", Readiness::Polling);
-    pass(&mut bench, BACKLOG_STALL.saturating_sub(SECOND));
-    assert_eq!(bench.waiting(), [0, 0, 0]);
-    pass(&mut bench, 2 * SECOND);
-    assert_eq!(bench.waiting(), [1, 0, 0]);
+fn regression_an_idle_handle_yields_its_attracted_message_once_its_next_get_is_overdue() {
+    for pause in [Duration::ZERO, 22 * SECOND] {
+        let mut bench = bench();
+        suspend(&mut bench, "QM1");
+        read(&mut bench);
+        pass(&mut bench, pause);
+        read(&mut bench);
+        arrive(&mut bench, put("U", "x"));
+        offer(&mut bench, "QM2", "U", Readiness::Polling);
+        pass(&mut bench, pause);
+        pass(&mut bench, BACKLOG_STALL.saturating_sub(SECOND));
+        assert_eq!(bench.waiting(), [0, 0, 0]);
+        pass(&mut bench, 2 * SECOND);
+        assert_eq!(bench.waiting(), [1, 0, 0]);
+    }
 }
 
 #[test]
@@ -429,4 +436,33 @@ fn regression_a_consumer_with_prefetched_messages_attracts_more_only_when_it_sta
     assert_eq!(announced(&mut bench), None);
     pass(&mut bench, BACKLOG_STALL);
     assert_eq!(announced(&mut bench), Some(Readiness::Polling));
+}
+
+#[test]
+fn regression_a_consumer_that_acknowledges_large_batches_attracts_the_next_one() {
+    let mut bench = bench();
+    bench.w.begin(C1, unit(1));
+    let mut held = Vec::from_iter((0..50).map(|_| {
+        bench.w.put(put("U", "x"));
+        bench.w.get_in("U", unit(1)).1.sequence
+    }));
+    let waiting = Get {
+        wait_until: bench.w.until(REPLY_WAIT),
+        many: PREFETCH,
+        syncpoint: Some(unit(1)),
+        ..get("U")
+    };
+    bench.w.ask(C1, Request::Get(waiting));
+    suspend(&mut bench, "QM1");
+    pass(&mut bench, LEAVE_WAIT);
+    for (count, expected) in [(1, None), (30, Some(Readiness::Polling)), (1, None)] {
+        let settle = Request::Settle {
+            of: unit(1),
+            messages: held.drain(..count).collect(),
+            settlement: Settlement::Commit(None),
+            cause: None,
+        };
+        bench.w.done(C1, settle);
+        assert_eq!(announced(&mut bench), expected, "{count}");
+    }
 }
