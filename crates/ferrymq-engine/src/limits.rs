@@ -197,11 +197,17 @@ pub(crate) const LEAVE_WAIT: Duration = Duration::from_secs(2);
 /// Messages that a queue of a suspended member accepts from each other member at a time.
 pub(crate) const SUSPENDED_ROOM: u32 = 16;
 
-/// How long a message waits for a consumer that takes nothing, before it may move to or from one on a suspended member.
+/// How long a consumer may make no progress before a drain counts it as stalled.
 pub(crate) const BACKLOG_STALL: Duration = Duration::from_secs(10);
 
 /// How long a get that does not wait counts as a consumer.
 pub(crate) const POLLING_PERIOD: Duration = Duration::from_secs(3);
+
+/// Messages that a member remembers after they left unread, to reserve them if they come back.
+pub(crate) const UNREAD_DEPARTURES_MAX: usize = 10_000;
+
+/// How long another member is refused a reserved message at a time. A get that does not wait is announced for less than this.
+pub(crate) const RESERVATION_WAIT: Duration = POLLING_PERIOD.saturating_add(Duration::from_secs(1));
 
 /// How long a queue keeps its messages after its consumer has gone, or after one was moved to it in vain. The other members
 /// learn of the change meanwhile.

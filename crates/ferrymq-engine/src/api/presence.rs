@@ -51,6 +51,8 @@ pub struct Offer {
     pub consumers: BTreeMap<ConsumerFilter, Readiness>,
     /// Those of `consumers` that lack work: whether their gets wait or poll, and how many consumers have the filter.
     pub idle: BTreeMap<ConsumerFilter, (Readiness, u32)>,
+    /// Those of `consumers` that get new work last, because their member is suspended.
+    pub standby: BTreeSet<ConsumerFilter>,
 }
 
 /// How soon a consumer would take a message.

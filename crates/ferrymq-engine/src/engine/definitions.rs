@@ -207,8 +207,12 @@ impl Engine {
         // It has a page of its own: until then, moves do not know of these consumers.
         let knows_gets = advance(&mut self.adoption.waiting_gets, |mark| {
             let page = &mut Page::of(ENTRIES_PER_STEP);
-            self.redistribution
-                .note_waiting_gets(&self.requests, page, mark, step.now)
+            self.redistribution.note_waiting_gets(
+                (&self.requests, &self.transactions),
+                page,
+                mark,
+                step.now,
+            )
         });
         if self.adoption.moving_queues.is_some() {
             self.review_moving_queues(page, ChangedQueues::default(), step.now);

@@ -304,7 +304,7 @@ impl GetHandler<'_> {
         }
         let until = p.get.wait_until.filter(|until| *until > step.now);
         self.redistribution
-            .note_miss(&p, until.map(|_| id), step.now);
+            .note_miss(self.transactions, &p, until.map(|_| id), step.now);
         let Some(until) = until else {
             return match (&p.walk, p.get.many) {
                 (Some(walk), None) => {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use ferrymq_objects::{Enabled, Usage};
 use ferrymq_types::{ClusterName, ObjectId, Position, QueueName, ReasonCode, Timestamp};
 
-use super::remaining::readiness_of;
+use super::remaining::awaits_reply;
 use super::{Redistribution, serves_waiting, takes_part};
 use crate::api::{ClientReply, ConsumerFilter, Offer, Presence, Readiness, Reply, RequestId, Step};
 use crate::catalog::{Catalog, ID_BIT};
@@ -288,9 +288,11 @@ impl Redistribution {
                 room = room.min(SUSPENDED_ROOM);
                 // A sender deducts its unconfirmed messages from a new grant, which can leave nothing of so small a one.
                 renews = self.sharing.has_arrival_within(id, MOVE_STALL, now);
-                for (filter, readiness) in &mut offer.consumers {
-                    *readiness = readiness_of(&self.kept, id, filter, *readiness);
-                }
+                let standby = offer
+                    .consumers
+                    .keys()
+                    .filter(|it| !awaits_reply(&self.kept, id, it));
+                offer.standby = standby.cloned().collect();
             }
             if room > 0 {
                 self.announcement.grant(queue.name(), room, renews, offer);

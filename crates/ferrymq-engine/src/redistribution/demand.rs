@@ -4,13 +4,13 @@
 
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
-use std::time::Duration;
 
 use ferrymq_selector::QueuedFields;
 use ferrymq_types::{ObjectId, Timestamp, UnitOfWorkId};
 
 use super::Claim;
 use super::filters::Filters;
+use super::reservations::Watch;
 use super::sharing::is_within;
 use crate::api::{ConnectionId, ConsumerFilter, HandleId, MatchIds, Readiness, RequestId};
 use crate::connections::Connections;
@@ -75,10 +75,16 @@ struct Interest {
     keeps: Readiness,
     is_reviewed: bool,
     unserved: Option<Unserved>,
-    /// When a get on a suspended member ended without a message, until the next one finds nothing.
-    gave_up: Option<Timestamp>,
-    /// The time between the last two such gets.
-    pause: Duration,
+    watch: Watch,
+}
+
+/// What a message from another member means to the consumers here.
+#[derive(Debug, Default)]
+pub(super) struct Arrival {
+    /// See [`Watch`].
+    pub(super) is_watched: bool,
+    /// A connection that has lacked it on a suspended member.
+    pub(super) unserved: Option<ConnectionId>,
 }
 
 /// The gets of an interest that have found nothing on a suspended member.
@@ -229,7 +235,7 @@ impl Demand {
         &mut self,
         get: &PendingGet,
         waiting: Option<RequestId>,
-        counts: Option<impl Fn(&ConsumerFilter) -> bool>,
+        counts: Option<impl FnOnce(&ConsumerFilter) -> bool>,
         now: Timestamp,
     ) -> bool {
         let by_id = has_ids(&get.wanted) || later_number(get).is_some();
@@ -245,11 +251,8 @@ impl Demand {
         let counts = counts.is_some_and(|counts| counts(&filter));
         let is_new =
             (counts && waiting.is_some()) || (filter.is_any() && interest.announces(now).is_none());
-        if let Some(at) = interest.gave_up.take() {
-            interest.pause = now.since(at);
-        }
+        interest.watch = Watch::First;
         if counts && waiting.is_none() {
-            interest.gave_up = Some(now);
             interest.note_unserved(get.connection, false, now);
         }
         // A requester that gets its reply asks for that id no more.
@@ -272,22 +275,33 @@ impl Demand {
         is_new
     }
 
-    /// A message has arrived on a suspended member. Returns a connection that has lacked it, and the pause between its gets.
     pub(super) fn note_arrival(
         &mut self,
         queue: ObjectId,
         message: &QueuedFields<'_>,
-    ) -> Option<(ConnectionId, Duration)> {
-        let interests = self.interests.get_mut(&queue)?;
-        let mut consumer = None;
-        for filter in Vec::from_iter(interests.matching(message).map(|it| it.0.clone())) {
-            let interest = interests.get_mut(&filter)?;
+        now: Timestamp,
+    ) -> Arrival {
+        let mut arrival = Arrival::default();
+        let Some(interests) = self.interests.get_mut(&queue) else {
+            return arrival;
+        };
+        let lacking = interests
+            .candidates(message)
+            .into_iter()
+            .filter(|(filter, it)| {
+                (it.watch != Watch::Done || it.unserved.is_some()) && filter.matches(message)
+            });
+        for filter in Vec::from_iter(lacking.map(|it| it.0.clone())) {
+            let Some(interest) = interests.get_mut(&filter) else {
+                continue;
+            };
+            arrival.is_watched |= interest.watch.note_arrival(message.descriptor(), now);
             if let Some(unserved) = &mut interest.unserved {
                 unserved.ended = None;
-                consumer = Some((unserved.connection, interest.pause));
+                arrival.unserved = Some(unserved.connection);
             }
         }
-        consumer
+        arrival
     }
 
     /// The interest of a get that is made now; `None` if the queue has too many.
@@ -312,8 +326,7 @@ impl Demand {
             keeps: Readiness::Waiting,
             is_reviewed: false,
             unserved: None,
-            gave_up: None,
-            pause: Duration::ZERO,
+            watch: Watch::First,
         });
         interest.used = now;
         interest.is_reviewed &= interest.keeps == Readiness::Waiting;

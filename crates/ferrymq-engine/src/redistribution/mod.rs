@@ -6,8 +6,9 @@
 //!   stronger claim than the one by which it keeps messages. So claims move no message twice while the consumers stay the same.
 //! - Between equal claims a message moves only from busy consumers to an idle one, which then takes at least one message.
 //!   A new one may also move once to a slow consumer whose turn it is.
-//! - A suspended member passes on all that can move, except what its consumers have attracted. Until a hand-over overrides
-//!   that, it also keeps its [`KeptQueues`] and what they ask for by id. It announces only the consumers whose gets find nothing.
+//! - A slow poller has no claim between its gets, so [`Reservations`] keep a message that comes back unread.
+//! - A suspended member passes on all that can move, except what its consumers have attracted. Outside a hand-over it also keeps
+//!   its [`KeptQueues`] and the messages that consumers ask for by id. It announces only the consumers whose gets find nothing.
 //! - A queue whose own consumers take every message in time has no scan.
 //! - A recalled message returns to its place. From the first one until the last, its member is sent nothing.
 //! - Nothing here survives a restart.
@@ -21,6 +22,7 @@ mod pauses;
 mod peers;
 mod prefetch;
 mod remaining;
+mod reservations;
 mod review;
 mod room;
 mod scan;
@@ -43,13 +45,15 @@ use crate::limits::{
 };
 use crate::queues::{Equality, JmsId, QueueState, Queues, Woken};
 use crate::requests::PendingGet;
+use crate::transactions::Transactions;
 use crate::work::{BTreeMap, BTreeSet, Bookmark, Page};
 use announcement::Announcement;
 use demand::Demand;
 use kept_queues::KeptQueues;
 use pauses::Pauses;
 use peers::Peers;
-use remaining::{Remaining, awaits_reply};
+use remaining::Remaining;
+use reservations::Reservations;
 use review::{Former, Review};
 use scan::Scans;
 use sharing::Sharing;
@@ -68,6 +72,7 @@ pub(crate) struct Redistribution {
     demand: Demand,
     kept: KeptQueues,
     remaining: Remaining,
+    reservations: Reservations,
     announcement: Announcement,
     peers: Peers,
     pauses: Pauses,
@@ -226,14 +231,15 @@ impl Redistribution {
     /// A get has found nothing. It waits as `waiting`, or fails.
     pub(crate) fn note_miss(
         &mut self,
+        transactions: &Transactions,
         get: &PendingGet,
         waiting: Option<RequestId>,
         now: Timestamp,
     ) {
         if self.is_member() {
             let counts = self.is_suspended.then_some(|filter: &ConsumerFilter| {
-                !self.remaining.is_leaving(get.connection, now)
-                    || awaits_reply(&self.kept, get.queue, filter)
+                self.remaining
+                    .counts(&self.kept, transactions, get, filter, now)
             });
             let is_new = self.demand.note_miss(get, waiting, counts, now)
                 || (demand::takes_any_match(get)
@@ -268,24 +274,30 @@ impl Redistribution {
     /// Another member has moved a message to `queue`.
     pub(crate) fn note_arrival(
         &mut self,
+        queues: &Queues,
         queue: &QueueState,
         sequence: Sequence,
-        wish: &Wish<'_>,
+        (wish, backouts): (&Wish<'_>, u32),
         now: Timestamp,
     ) {
-        if self.is_suspended
-            && let Some(consumer) = self.demand.note_arrival(queue.id(), &wish.message)
-        {
+        let arrival = self.demand.note_arrival(queue.id(), &wish.message, now);
+        if let Some(connection) = arrival.unserved.filter(|_| self.is_suspended) {
             self.remaining
-                .note_arrival((queue.id(), sequence), consumer, now);
+                .note_arrival((queue.id(), sequence), connection, now);
         }
         // The sender's knowledge was out of date, and ours may be too.
-        if self
-            .claim_here(queue.id(), wish, self.drain_of(queue.id(), [sequence]))
-            .is_none()
-        {
-            self.rests.insert(queue.id(), now.saturating_add(MOVE_REST));
-        }
+        let claim = self.claim_here(queue.id(), wish, self.drain_of(queue.id(), [sequence]));
+        let begins_rest = claim.is_none()
+            && self
+                .rests
+                .insert(queue.id(), now.saturating_add(MOVE_REST))
+                .is_none();
+        self.reservations.note_arrival(
+            queues,
+            (queue.id(), sequence),
+            (wish.message.descriptor(), backouts),
+            arrival.is_watched || begins_rest,
+        );
         let needs_grant = self.announcement.note_arrival(queue.name());
         self.sharing.note_arrival(queue, sequence, now);
         self.note_put(queue, now);

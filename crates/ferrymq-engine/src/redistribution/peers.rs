@@ -66,6 +66,7 @@ struct Credit {
     grant: u64,
     idle: BTreeMap<ConsumerFilter, (Readiness, u32)>,
     consumers: Filters<Readiness>,
+    standby: BTreeSet<ConsumerFilter>,
     used: u32,
     used_at: Timestamp,
     /// Messages of the current share of its idle consumers, and when the last one left.
@@ -73,6 +74,15 @@ struct Credit {
 }
 
 impl Credit {
+    /// The readiness by which a consumer competes. A standby consumer ranks with the pollers.
+    fn rank(&self, filter: &ConsumerFilter, readiness: Readiness) -> Readiness {
+        if self.standby.contains(filter) {
+            Readiness::Polling
+        } else {
+            readiness
+        }
+    }
+
     /// The consumers that have a claim on a message.
     fn wanting<'a>(
         &'a self,
@@ -199,12 +209,15 @@ impl Peers {
         self.usable(queue).next().is_some()
     }
 
+    /// The consumers of a queue, each with its [rank](Credit::rank).
     pub(super) fn consumers(
         &self,
         queue: &QueueName,
-    ) -> impl Iterator<Item = (&ConsumerFilter, &Readiness)> {
-        self.usable(queue)
-            .flat_map(|(_, _, credit)| credit.consumers.iter())
+    ) -> impl Iterator<Item = (&ConsumerFilter, Readiness)> {
+        self.usable(queue).flat_map(|(_, _, credit)| {
+            let consumers = credit.consumers.iter();
+            consumers.map(|(filter, readiness)| (filter, credit.rank(filter, *readiness)))
+        })
     }
 
     pub(super) fn unindexed(&self, queue: &QueueName) -> usize {
@@ -226,7 +239,7 @@ impl Peers {
         let candidates = self.usable(queue).filter_map(|(name, member, credit)| {
             let claim = credit
                 .wanting(wish)
-                .map(|(filter, readiness)| Claim::of(filter, *readiness))
+                .map(|(filter, readiness)| Claim::of(filter, credit.rank(filter, *readiness)))
                 .max();
             let is_wanted = claim > here || (must_leave && !member.is_suspended);
             if !is_wanted || wish.length > member.length_max {
@@ -276,7 +289,7 @@ impl Peers {
             let depth = queues.get(member.transmission_queue)?.in_flight();
             let has_room = depth < MOVE_WINDOW && credit.used < credit.room;
             let waiting = credit.wanting(wish).filter(|(filter, readiness)| {
-                **readiness == Readiness::Waiting && !filter.has_ids()
+                credit.rank(filter, **readiness) == Readiness::Waiting && !filter.has_ids()
             });
             let idle = waiting.map(|(filter, _)| {
                 let (how, consumers) = *credit.idle.get(filter)?;
@@ -287,19 +300,20 @@ impl Peers {
         members.collect()
     }
 
-    /// Chooses a member whose idle consumers have this claim and at least this readiness, and have had fewer than `each` messages each.
+    /// Chooses a member whose idle consumers have at least this readiness, and have had fewer than `each` messages each.
+    /// It looks either at the standby consumers or at the others.
     pub(super) fn choose_idle(
         &mut self,
         queues: &Queues,
         queue: &QueueName,
-        (filter, claim): (&ConsumerFilter, Readiness),
+        (filter, is_standby): (&ConsumerFilter, bool),
         (least, each): (Readiness, u32),
         now: Timestamp,
     ) -> Option<Target> {
         let candidates =
             self.usable(queue).filter_map(|(name, member, credit)| {
-                let has_claim = credit.consumers.get(filter) == Some(&claim);
-                let (readiness, consumers) = *credit.idle.get(filter).filter(|_| has_claim)?;
+                let fits = credit.standby.contains(filter) == is_standby;
+                let (readiness, consumers) = *credit.idle.get(filter).filter(|_| fits)?;
                 let depth = queues.get(member.transmission_queue)?.in_flight();
                 let shared = credit.shared(readiness, depth, each, now);
                 let has_room = depth < MOVE_WINDOW && credit.used < credit.room;

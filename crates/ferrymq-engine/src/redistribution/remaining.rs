@@ -1,14 +1,12 @@
 //! The consumers that remain on a suspended member. A get that finds nothing attracts a few messages, which the drain then skips.
 
-use std::time::Duration;
-
 use ferrymq_types::{ObjectId, Sequence, Timestamp, UnitOfWorkId};
 
 use super::demand::{Misses, prefetch_unit};
 use super::kept_queues::KeptQueues;
 use super::sharing::is_within;
 use super::{Redistribution, asks_for_id};
-use crate::api::{ConnectionId, ConsumerFilter, Readiness};
+use crate::api::{ConnectionId, ConsumerFilter};
 use crate::connections::Connections;
 use crate::limits::{BACKLOG_STALL, LEAVE_WAIT, SUSPENDED_ROOM};
 use crate::queues::Queues;
@@ -29,8 +27,9 @@ pub(super) struct Remaining {
 #[derive(Debug)]
 struct Acknowledged {
     count: u64,
-    /// When `count` last grew, and by how many.
+    /// When `count` last grew, or the consumer last held few messages.
     at: Timestamp,
+    /// The last increase of `count`.
     batch: u64,
 }
 
@@ -38,10 +37,8 @@ struct Acknowledged {
 #[derive(Debug)]
 struct Attracted {
     connection: ConnectionId,
-    /// `None` once it has waited for `patience`.
+    /// `None` once it has waited for [`BACKLOG_STALL`].
     arrived_at: Option<Timestamp>,
-    /// Longer than the pause of a slow poller, or two of them could take it from each other for ever.
-    patience: Duration,
 }
 
 /// What a drain does with a message that no consumer here asks for by id.
@@ -60,31 +57,27 @@ pub(super) fn awaits_reply(kept: &KeptQueues, queue: ObjectId, filter: &Consumer
     kept.is_reply_queue(queue) || asks_for_id(filter)
 }
 
-/// The readiness that is announced. New work goes to the consumers of other members first.
-pub(super) fn readiness_of(
-    kept: &KeptQueues,
-    queue: ObjectId,
-    filter: &ConsumerFilter,
-    real: Readiness,
-) -> Readiness {
-    if awaits_reply(kept, queue, filter) {
-        real
-    } else {
-        Readiness::Polling
-    }
-}
-
 impl Remaining {
     pub(super) const fn note_suspension(&mut self, now: Timestamp) {
         self.suspended_at = now;
     }
 
-    pub(super) fn is_leaving(&self, connection: ConnectionId, now: Timestamp) -> bool {
-        is_within(self.leaving.get(&connection).copied(), LEAVE_WAIT, now)
+    /// Whether a get that finds nothing counts in [`Misses`].
+    pub(super) fn counts(
+        &mut self,
+        kept: &KeptQueues,
+        transactions: &Transactions,
+        get: &PendingGet,
+        filter: &ConsumerFilter,
+        now: Timestamp,
+    ) -> bool {
+        let is_leaving = is_within(self.leaving.get(&get.connection).copied(), LEAVE_WAIT, now);
+        awaits_reply(kept, get.queue, filter)
+            || !(is_leaving || self.has_enough(transactions, get, now))
     }
 
-    /// Whether a waiting get would only fill a prefetch buffer. A consumer that acknowledges nothing may need more for its batch.
-    pub(super) fn has_enough(
+    /// Whether a get would only fill a prefetch buffer. A consumer that acknowledges nothing may need more for its batch.
+    fn has_enough(
         &mut self,
         transactions: &Transactions,
         get: &PendingGet,
@@ -95,9 +88,6 @@ impl Remaining {
             return false;
         };
         let held = unit.gets.len() as u64;
-        if held < u64::from(SUSPENDED_ROOM) {
-            return false;
-        }
         let units = self.acknowledged.entry(get.connection).or_default();
         if !units.contains_key(&id) {
             units.retain(|id, _| transactions.is_open(*id));
@@ -111,6 +101,10 @@ impl Remaining {
         let last = units.entry(id).or_insert_with(|| with(0));
         if last.count != count {
             *last = with(count.saturating_sub(last.count));
+        }
+        if held < u64::from(SUSPENDED_ROOM) {
+            last.at = now;
+            return false;
         }
         held >= last.batch && is_within(Some(last.at), BACKLOG_STALL, now)
     }
@@ -131,7 +125,7 @@ impl Remaining {
     pub(super) fn note_arrival(
         &mut self,
         message: (ObjectId, Sequence),
-        (connection, pause): (ConnectionId, Duration),
+        connection: ConnectionId,
         now: Timestamp,
     ) {
         self.attracted.insert(
@@ -139,7 +133,6 @@ impl Remaining {
             Attracted {
                 connection,
                 arrived_at: Some(now),
-                patience: BACKLOG_STALL.saturating_add(pause),
             },
         );
     }
@@ -164,7 +157,7 @@ impl Remaining {
                 released.extend(exists.then_some(queue));
             } else if message
                 .arrived_at
-                .take_if(|at| !is_within(Some(*at), message.patience, now))
+                .take_if(|at| !is_within(Some(*at), BACKLOG_STALL, now))
                 .is_some()
             {
                 released.push(queue);

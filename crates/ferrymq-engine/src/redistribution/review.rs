@@ -11,7 +11,6 @@ use super::announcement::Draft;
 use super::demand::{Demand, DemandReview};
 use super::kept_queues::Reason;
 use super::peers::{Changed, Peers};
-use super::remaining::awaits_reply;
 use super::scan::{Purpose, ScanReview};
 use super::sharing::{Sharing, SharingReview, is_within};
 use super::{Redistribution, selected_id, serves_waiting};
@@ -106,7 +105,7 @@ impl Redistribution {
     /// Notes a page of the gets that began before a join or a suspension. Returns whether it was the last.
     pub(crate) fn note_waiting_gets(
         &mut self,
-        requests: &Requests,
+        (requests, transactions): (&Requests, &Transactions),
         page: &mut Page,
         mark: &mut Bookmark<RequestId>,
         now: Timestamp,
@@ -118,7 +117,7 @@ impl Redistribution {
                 |id, pending| {
                     if let Pending::Get(get) = pending {
                         self.note_get(get, now);
-                        self.note_miss(get, Some(*id), now);
+                        self.note_miss(transactions, get, Some(*id), now);
                     }
                 },
             )
@@ -175,9 +174,8 @@ impl Redistribution {
             None => self.begin_review(now),
         };
         let counts = |get: &PendingGet, filter: &ConsumerFilter| {
-            awaits_reply(&self.kept, get.queue, filter)
-                || !(self.remaining.is_leaving(get.connection, now)
-                    || self.remaining.has_enough(transactions, get, now))
+            self.remaining
+                .counts(&self.kept, transactions, get, filter, now)
         };
         if !review.knows_demand
             && self.demand.review_holders(
@@ -406,13 +404,13 @@ impl Redistribution {
         for (filter, readiness) in self.peers.consumers(queue.name()) {
             if filter.has_ids() {
                 lookups.push(Wanted::new(filter.ids()));
-            } else if Some(*readiness) > keeps_all {
+            } else if Some(readiness) > keeps_all {
                 let mut wanted = Wanted::new(filter.ids());
                 wanted.selected = selected_id(filter);
                 if wanted.selected.is_some() {
                     lookups.push(wanted);
                 } else {
-                    searches.insert((filter.clone(), *readiness));
+                    searches.insert((filter.clone(), readiness));
                 }
             }
         }

@@ -56,21 +56,27 @@ struct Load {
     backlog_since: Option<Timestamp>,
     /// For each idle filter whose share has found no member.
     stalls: BTreeMap<ConsumerFilter, Stall>,
-    /// Counts the gets, to tell a message that one took from a message that expired.
-    gets: u64,
     prefetch: Prefetch,
     /// One for each filter of the other members, so that a busy consumer does not hold up the search for an idle one.
     scans: Filters<Scan>,
 }
 
-/// Since when only consumers on suspended members have taken the first message that a filter matches.
+/// Since when only standby consumers have taken the first message that a filter matches.
 #[derive(Debug)]
 struct Stall {
     since: Timestamp,
-    /// That message, unless it was just sent to one of them.
-    first: Option<Sequence>,
+    /// That message and its expiry, unless it was just sent to one of them.
+    first: Option<(Sequence, Option<Timestamp>)>,
     seen_at: Timestamp,
-    gets: u64,
+}
+
+impl Stall {
+    /// Whether it goes on with this first message. An expiry is no progress.
+    fn continues(&self, message: Sequence, now: Timestamp) -> bool {
+        self.first.is_none_or(|(first, expires_at)| {
+            first == message || expires_at.is_some_and(|at| at <= now)
+        })
+    }
 }
 
 #[derive(Debug, Default)]
@@ -258,7 +264,6 @@ impl Sharing {
     pub(super) fn note_get(&mut self, queue: ObjectId) {
         if let Some(load) = self.loads.get_mut(&queue) {
             load.unasked_since = None;
-            load.gets = load.gets.wrapping_add(1);
         }
     }
 
@@ -415,34 +420,36 @@ impl Redistribution {
         queues: &Queues,
         queue: &QueueState,
         filter: &ConsumerFilter,
-        message: Sequence,
+        (message, expires_at): (Sequence, Option<Timestamp>),
         now: Timestamp,
     ) -> Option<Target> {
         let load = self.sharing.loads.get_mut(&queue.id())?;
         let least = load.yields_to(now)?;
         let waiting = u32::try_from(queue.available_len()).unwrap_or(u32::MAX);
         let each = waiting.div_ceil(queue.inputs().max(1)).min(SHARE_MAX);
-        let mut choose = |claim| {
-            self.peers
-                .choose_idle(queues, queue.name(), (filter, claim), (least, each), now)
+        let mut choose = |is_standby| {
+            self.peers.choose_idle(
+                queues,
+                queue.name(),
+                (filter, is_standby),
+                (least, each),
+                now,
+            )
         };
         let stall = load.stalls.remove(filter);
-        choose(Readiness::Waiting).or_else(|| {
-            let stall = stall
-                .filter(|it| it.gets == load.gets || it.first.is_none_or(|first| first == message));
+        choose(false).or_else(|| {
+            let stall = stall.filter(|it| it.continues(message, now));
             let since = stall.map_or(now, |it| it.since);
-            // Only a suspended member announces idle consumers with this claim.
             let target = (now.since(since) >= BACKLOG_STALL)
-                .then(|| choose(Readiness::Polling))
+                .then(|| choose(true))
                 .flatten();
-            let first = target.is_none().then_some(message);
+            let first = target.is_none().then_some((message, expires_at));
             load.stalls.insert(
                 filter.clone(),
                 Stall {
                     since,
                     first,
                     seen_at: now,
-                    gets: load.gets,
                 },
             );
             target

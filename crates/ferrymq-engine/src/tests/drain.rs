@@ -13,7 +13,7 @@ use super::redistribution::{
     select,
 };
 use super::uniform_flow::{PREFETCH, announce, consume, idle};
-use crate::limits::{BACKLOG_STALL, LEAVE_WAIT, REPLY_WAIT, SUSPENDED_ROOM};
+use crate::limits::{BACKLOG_STALL, LEAVE_WAIT, PRESENCE_INTERVAL, REPLY_WAIT, SUSPENDED_ROOM};
 use crate::{
     ClientRequest, ConnectionId, ConsumerFilter, Get, Input, MatchIds, Offer, Readiness, Reply,
     Request, Settlement, Source,
@@ -21,7 +21,7 @@ use crate::{
 
 const SECOND: Duration = Duration::from_secs(1);
 
-fn suspend(bench: &mut Bench, member: &str) {
+pub(super) fn suspend(bench: &mut Bench, member: &str) {
     let attributes = [("SUSPEND", AttributeValue::List(vec!["C".into()]))]
         .into_iter()
         .collect();
@@ -86,16 +86,25 @@ fn regression_a_reply_queue_is_served_until_its_requests_expire() {
                     _ => suspend(&mut bench, "QM1"),
                 }
             }
-            read(&mut bench);
-            assert!(attracts(&mut bench), "{order} {reply_to}");
+            // A get that does not wait attracts only if the member was suspended by then.
+            assert_eq!(
+                attracts(&mut bench),
+                order.find('s') < order.find('r'),
+                "{order} {reply_to}"
+            );
             bench.w.put(put("U", "!"));
             bench
                 .w
                 .pass(expiry.unwrap_or(REPLY_WAIT).saturating_sub(3 * SECOND));
             assert_eq!(bench.waiting(), [0, 0, 0], "{order} {reply_to}");
-            pass(&mut bench, 2 * SECOND);
-            assert!(!attracts(&mut bench), "{order} {reply_to}");
+            pass(&mut bench, 2 * SECOND + PRESENCE_INTERVAL);
             assert_eq!(bench.waiting(), [1, 0, 0], "{order} {reply_to}");
+            bench.w.refusal(C1, Request::Get(get("U")));
+            assert_eq!(
+                announced(&mut bench),
+                Some(Rank::Standby),
+                "{order} {reply_to}"
+            );
         }
     }
 }
@@ -244,6 +253,7 @@ fn regression_a_hand_over_does_not_wait_for_the_reader_of_a_kept_queue() {
     select(&mut bench, &[], 100);
     pass(&mut bench, SECOND);
     assert!(!presence(&mut bench).draining.contains(&queue_name("U")));
+    assert_eq!(bench.waiting(), [0, 0, 0]);
     bench
         .w
         .done(hand_over, Request::Client(ClientRequest::DrainAll));
@@ -252,7 +262,7 @@ fn regression_a_hand_over_does_not_wait_for_the_reader_of_a_kept_queue() {
     read(&mut bench);
     assert_eq!(
         announced(&mut bench),
-        Some(Readiness::Waiting),
+        Some(Rank::Usual),
         "the reply returns"
     );
     bench.w.disconnect(hand_over);
@@ -264,13 +274,24 @@ fn regression_a_hand_over_does_not_wait_for_the_reader_of_a_kept_queue() {
     );
 }
 
-/// The readiness of the consumer of `U`, a moment later.
-fn announced(bench: &mut Bench) -> Option<Readiness> {
+#[derive(Debug, PartialEq)]
+enum Rank {
+    Usual,
+    Standby,
+}
+
+/// The rank of the consumer of `U`, a moment later.
+fn announced(bench: &mut Bench) -> Option<Rank> {
     pass(bench, SECOND / 5);
     let presence = presence(bench);
     let offer = presence.offers.get(&queue_name("U"))?;
     assert_eq!(offer.room, SUSPENDED_ROOM);
-    offer.consumers.values().copied().max()
+    let filter = offer.consumers.keys().next()?;
+    Some(if offer.standby.contains(filter) {
+        Rank::Standby
+    } else {
+        Rank::Usual
+    })
 }
 
 #[test]
@@ -299,7 +320,7 @@ fn regression_a_waiting_get_attracts_messages_unless_its_connection_is_leaving()
         for _ in 0..2 {
             assert_eq!(announced(&mut bench), None, "{case}");
             pass(&mut bench, LEAVE_WAIT);
-            assert_eq!(announced(&mut bench), Some(Readiness::Polling), "{case}");
+            assert_eq!(announced(&mut bench), Some(Rank::Standby), "{case}");
             bench.w.done(C2, Request::Client(ClientRequest::Leaving));
         }
         pass(&mut bench, LEAVE_WAIT);
@@ -317,7 +338,7 @@ fn regression_only_an_attracted_message_stays_for_a_slow_poller_until_it_disconn
     select(&mut bench, &[], 100);
     bench.w.refusal(C1, Request::Get(get("U")));
     pass(&mut bench, LEAVE_WAIT);
-    assert_eq!(announced(&mut bench), Some(Readiness::Polling));
+    assert_eq!(announced(&mut bench), Some(Rank::Standby));
     arrive(&mut bench, put("U", "attracted"));
     assert_eq!(announced(&mut bench), None);
     pass(&mut bench, 2 * REPLY_WAIT);
@@ -338,17 +359,19 @@ fn a_single_get_of_a_connection_that_has_ended_attracts_nothing() {
     assert!((0..20).all(|_| announced(&mut bench).is_none()));
 }
 
-/// The first message of the queue has no consumer, which says nothing about the others.
+/// Neither a first message without a consumer nor the gets of another selector say anything about a backlog.
 #[test]
 fn a_suspended_member_gets_a_share_only_of_a_backlog_that_stalls() {
     let mut bench = bench();
     suspend(&mut bench, "QM2");
     let slow = open_selecting(&mut bench, by_encoding(2));
+    let other = open_selecting(&mut bench, by_encoding(3));
     let filter = ConsumerFilter::new(MatchIds::default(), Some(by_encoding(2)));
     let offer = Offer {
         room: 3,
         grant: 1,
-        consumers: [(filter.clone(), Readiness::Polling)].into(),
+        consumers: [(filter.clone(), Readiness::Waiting)].into(),
+        standby: [filter.clone()].into(),
         idle: [(filter, (Readiness::Waiting, 1))].into(),
     };
     announce(&mut bench, "QM2", |it| {
@@ -363,7 +386,10 @@ fn a_suspended_member_gets_a_share_only_of_a_backlog_that_stalls() {
     }
     for _ in 0..3 {
         bench.w.ask(C2, Request::Get(slow.clone()));
-        pass(&mut bench, BACKLOG_STALL.saturating_sub(SECOND));
+        for _ in 0..BACKLOG_STALL.saturating_sub(SECOND).as_secs() * 10 {
+            bench.w.ask(C2, Request::Get(other.clone()));
+            pass(&mut bench, SECOND / 10);
+        }
         assert_eq!(bench.waiting(), [0, 0, 0]);
     }
     pass(&mut bench, 2 * SECOND);
@@ -386,21 +412,16 @@ fn regression_a_handle_that_selects_an_id_keeps_its_reply_between_gets() {
 }
 
 #[test]
-fn regression_an_idle_handle_yields_its_attracted_message_once_its_next_get_is_overdue() {
-    for pause in [Duration::ZERO, 22 * SECOND] {
-        let mut bench = bench();
-        suspend(&mut bench, "QM1");
-        read(&mut bench);
-        pass(&mut bench, pause);
-        read(&mut bench);
-        arrive(&mut bench, put("U", "x"));
-        offer(&mut bench, "QM2", "U", Readiness::Polling);
-        pass(&mut bench, pause);
-        pass(&mut bench, BACKLOG_STALL.saturating_sub(SECOND));
-        assert_eq!(bench.waiting(), [0, 0, 0]);
-        pass(&mut bench, 2 * SECOND);
-        assert_eq!(bench.waiting(), [1, 0, 0]);
-    }
+fn regression_an_idle_handle_yields_its_attracted_message() {
+    let mut bench = bench();
+    suspend(&mut bench, "QM1");
+    read(&mut bench);
+    arrive(&mut bench, put("U", "x"));
+    offer(&mut bench, "QM2", "U", Readiness::Polling);
+    pass(&mut bench, BACKLOG_STALL.saturating_sub(SECOND));
+    assert_eq!(bench.waiting(), [0, 0, 0]);
+    pass(&mut bench, 2 * SECOND);
+    assert_eq!(bench.waiting(), [1, 0, 0]);
 }
 
 #[test]
@@ -419,6 +440,7 @@ fn regression_a_waiting_handle_counts_once_and_has_its_claim_again_after_a_resum
     pass(&mut bench, 5 * SECOND);
     let offer = &presence(&mut bench).offers[&queue_name("U")];
     assert!(offer.consumers.values().eq([&Readiness::Waiting]));
+    assert!(offer.standby.is_empty());
     assert!(offer.idle.values().eq([&(Readiness::Waiting, 1)]));
 }
 
@@ -429,13 +451,13 @@ fn regression_a_consumer_with_prefetched_messages_attracts_more_only_when_it_sta
     suspend(&mut bench, "QM1");
     pass(&mut bench, LEAVE_WAIT);
     for _ in 0..SUSPENDED_ROOM {
-        assert_eq!(announced(&mut bench), Some(Readiness::Polling));
+        assert_eq!(announced(&mut bench), Some(Rank::Standby));
         bench.w.put(put("U", "x"));
         bench.w.ask(C2, Request::Get(get.clone()));
     }
     assert_eq!(announced(&mut bench), None);
     pass(&mut bench, BACKLOG_STALL);
-    assert_eq!(announced(&mut bench), Some(Readiness::Polling));
+    assert_eq!(announced(&mut bench), Some(Rank::Standby));
 }
 
 #[test]
@@ -455,7 +477,7 @@ fn regression_a_consumer_that_acknowledges_large_batches_attracts_the_next_one()
     bench.w.ask(C1, Request::Get(waiting));
     suspend(&mut bench, "QM1");
     pass(&mut bench, LEAVE_WAIT);
-    for (count, expected) in [(1, None), (30, Some(Readiness::Polling)), (1, None)] {
+    for (count, expected) in [(1, None), (30, Some(Rank::Standby)), (1, None)] {
         let settle = Request::Settle {
             of: unit(1),
             messages: held.drain(..count).collect(),

@@ -10,6 +10,7 @@ mod harness_checks;
 mod recall;
 mod redistribution;
 mod reports;
+mod reservations;
 mod rows;
 mod uniform_flow;
 

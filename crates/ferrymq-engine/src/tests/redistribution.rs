@@ -348,22 +348,26 @@ pub(super) fn arrive(bench: &mut Bench, mut moved: Put) {
         generation: 1,
         claim: SenderClaim::default(),
     };
-    bench.w.answer(receiver, open).1.unwrap();
+    let Ok(Reply::Receiver(state)) = bench.w.answer(receiver, open).1 else {
+        panic!("no receiver");
+    };
+    let number = state.row.last_committed + 1;
+    let batch = unit(number.try_into().unwrap());
 
     moved.object = Object::Named(ObjectName {
         queue_manager: Some(qmgr_name("QM1")),
         ..ObjectName::local(queue_name("U"))
     });
-    moved.syncpoint = Some(unit(1));
+    moved.syncpoint = Some(batch);
     moved.descriptor.set_placement(Placement::Moving);
-    bench.w.begin(receiver, unit(1));
+    bench.w.begin(receiver, batch);
     bench.w.done_put(receiver, Request::Put(Box::new(moved)));
     let commit = Request::CommitReceived {
         channel,
         sender,
-        batch: unit(1),
-        first_number: 1,
-        last_number: 1,
+        batch,
+        first_number: number,
+        last_number: number,
     };
     bench.w.done(receiver, commit);
 }

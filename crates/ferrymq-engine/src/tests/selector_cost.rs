@@ -122,6 +122,7 @@ fn remote_consumers(bench: &mut Bench, operator: &str, count: usize) {
         grant: 1,
         consumers: filters.clone().map(|it| (it, Readiness::Waiting)).collect(),
         idle: filters.map(|it| (it, (Readiness::Waiting, 1))).collect(),
+        ..Offer::default()
     };
     let mut presence = Presence::new(ClusterName::new("C").unwrap());
     presence.offers.insert(queue_name("U"), offer);

@@ -38,6 +38,7 @@ pub(super) fn idle(bench: &mut Bench, member: &str, selector: Option<&str>, read
         grant: 1,
         consumers: [(filter.clone(), Readiness::Waiting)].into(),
         idle: [(filter, (readiness, 1))].into(),
+        ..Offer::default()
     };
     announce(bench, member, |it| {
         it.offers = [(queue_name("U"), offer)].into()

@@ -62,6 +62,8 @@ struct WireConsumer {
     /// No get of theirs waits.
     #[prost(bool, tag = "7")]
     is_idle_polling: bool,
+    #[prost(bool, tag = "8")]
+    is_standby: bool,
 }
 
 pub(super) fn encode(presence: &Presence, started: Timestamp) -> Bytes {
@@ -70,6 +72,7 @@ pub(super) fn encode(presence: &Presence, started: Timestamp) -> Bytes {
         WireConsumer {
             idle: idle.map(|(_, consumers)| *consumers),
             is_idle_polling: idle.is_some_and(|(how, _)| *how == Readiness::Polling),
+            is_standby: offer.standby.contains(filter),
             is_waiting: *readiness == Readiness::Waiting,
             message_id: ids.message_id.map(|id| id.as_bytes().to_vec()),
             correlation_id: ids.correlation_id.map(|id| id.as_bytes().to_vec()),
@@ -115,7 +118,9 @@ pub(super) fn decode(value: &[u8]) -> Option<Presence> {
         (offer.room, offer.grant) = (offered.room, offered.grant);
         for wire in offered.consumers {
             let idle = wire.idle.map(|n| (readiness(!wire.is_idle_polling), n));
+            let is_standby = wire.is_standby;
             if let Some((filter, readiness)) = consumer(wire) {
+                offer.standby.extend(is_standby.then(|| filter.clone()));
                 offer.idle.extend(idle.map(|idle| (filter.clone(), idle)));
                 offer.consumers.insert(filter, readiness);
             }
@@ -159,4 +164,25 @@ fn consumer(wire: WireConsumer) -> Option<(ConsumerFilter, Readiness)> {
         ConsumerFilter::new(ids, selector),
         readiness(wire.is_waiting),
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_state_of_a_consumer_survives_the_encoding() {
+        for case in 0..16 {
+            let [waits, is_idle, waits_idle, is_standby] = [1, 2, 4, 8].map(|bit| case & bit != 0);
+            let (mut offer, any) = (Offer::default(), ConsumerFilter::default);
+            offer.consumers.insert(any(), readiness(waits));
+            offer
+                .idle
+                .extend(is_idle.then(|| (any(), (readiness(waits_idle), 3))));
+            offer.standby.extend(is_standby.then(any));
+            let mut presence = Presence::new(ClusterName::new("C").unwrap());
+            presence.offers.insert(QueueName::new("Q").unwrap(), offer);
+            assert_eq!(decode(&encode(&presence, Timestamp::ZERO)), Some(presence));
+        }
+    }
 }

@@ -43,6 +43,8 @@ pub(super) enum Habit {
     Polls,
     /// It backs out its first message and then only keeps the queue open.
     Hangs,
+    /// Its gets wait this many milliseconds, and it leaves when one finds nothing.
+    Visits(u64),
 }
 
 #[derive(Debug)]
@@ -244,7 +246,12 @@ impl World {
 
     /// Makes the next get.
     pub(super) fn consume(&mut self, index: usize) {
-        let (fresh, until) = (UnitOfWorkId::new(self.dice.bytes16()), self.later(60_000));
+        let fresh = UnitOfWorkId::new(self.dice.bytes16());
+        let wait_until = match self.scenario.consumers[index].habit {
+            Habit::Waits | Habit::Works => Some(self.later(60_000)),
+            Habit::Visits(millis) => Some(self.later(millis)),
+            Habit::Polls | Habit::Hangs => None,
+        };
         let consumer = &mut self.scenario.consumers[index];
         let Some(handle) = consumer.handle.filter(|_| !consumer.has_left) else {
             return;
@@ -255,7 +262,7 @@ impl World {
         }
         let mut get = Get {
             syncpoint: Some(consumer.unit),
-            wait_until: matches!(consumer.habit, Habit::Waits | Habit::Works).then_some(until),
+            wait_until,
             logical_order: consumer.wants == Wants::Batches,
             all_messages_available: consumer.wants == Wants::Batches,
             ..Get::of(Source::Handle(handle))
@@ -293,6 +300,9 @@ impl World {
                 return violated("groups_move_whole", what);
             }
             (_, None) if is_empty && hangs => {}
+            (_, None) if is_empty && matches!(consumer.habit, Habit::Visits(_)) => {
+                self.leave(index)
+            }
             (_, None) if is_empty => self.schedule(300, Event::Consume(index)),
             (Ok(Reply::Opened(opened)), None) => {
                 consumer.handle = Some(opened.handle);
@@ -335,7 +345,7 @@ impl World {
                 let pause = match consumer.habit {
                     Habit::Polls => 200,
                     Habit::Works => WORK_MS,
-                    Habit::Waits | Habit::Hangs => 0,
+                    Habit::Waits | Habit::Hangs | Habit::Visits(_) => 0,
                 };
                 if has_committed {
                     self.scenario.statistics.consumed += held.len() as u64;

@@ -2,7 +2,7 @@
 //!
 //! Producers put anywhere while consumers come and go, members are suspended and cut off, links break and, with odd seeds, power
 //! fails. Then the faults end, and further phases check that a drained member is empty, that no message circles, that
-//! consumers on single members, even the drained one, get all the rest, and that idle workers share a backlog.
+//! consumers on single members, even the drained one, get all the rest, that idle workers share a backlog, and that slow pollers are served.
 //! With every second pair of seeds, applications use XA while the faults last.
 
 mod applications;

@@ -29,6 +29,7 @@ impl World {
         // One queue manager needs 15 rounds, and the two workers of one member 45.
         let pool = [1, 1, 2, 2, 3, 3].map(|member| (member, Habit::Works));
         self.share_work(&pool, 90, 20 * WORK_MS)?;
+        self.poll_in_turns()?;
         for member in 0..self.members.len() {
             let counts = self.inquire(member, Request::Client(ClientRequest::MoveCounts));
             if let Reply::Client(ClientReply::MoveCounts(counts)) = counts {
@@ -132,6 +133,21 @@ impl World {
         self.scenario
             .ledger
             .check_moves("to idle workers", halvings)?;
+        self.scenario.ledger.check_consumed(true, self.crashes > 0)
+    }
+
+    /// Each poller comes when the previous one counts as a consumer no more, and leaves before a message can reach it.
+    fn poll_in_turns(&mut self) -> Check {
+        self.dismiss_consumers();
+        self.advance(4_000)?;
+        let run = self.run_of(2).expect("all members run again");
+        (0..self.dice.between(1, 5)).for_each(|_| self.produce_order(run));
+        let habit = Habit::Visits(self.dice.pick(&[0, 5, 20, 100]));
+        let turns: [&[usize]; 4] = [&[1, 2], &[1, 2, 3], &[1, 2, 3, 2], &[1, 1, 3, 3]];
+        for &member in self.dice.pick(&turns).iter().cycle().take(12) {
+            self.arrive(member, Wants::Orders, habit);
+            self.advance(4_500)?;
+        }
         self.scenario.ledger.check_consumed(true, self.crashes > 0)
     }
 

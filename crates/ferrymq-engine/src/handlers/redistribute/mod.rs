@@ -242,7 +242,11 @@ impl RedistributeHandler<'_> {
         mut rows: Vec<MessageRow>,
         target: &Target,
     ) {
-        if self.redistribution.is_paused(round.queue) {
+        if self.redistribution.is_paused(round.queue)
+            || self
+                .redistribution
+                .withholds(round.queue, parcel, target, step.now)
+        {
             return round.scan.pause();
         }
         let way = self.queues.get(target.transmission_queue);
@@ -285,6 +289,7 @@ impl RedistributeHandler<'_> {
             if let Some(queue) = self.queues.get(round.queue) {
                 self.redistribution.note_sent(queue, target, step.now);
             }
+            self.redistribution.note_departure(from);
         }
     }
 

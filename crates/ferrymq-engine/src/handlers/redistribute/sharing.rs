@@ -80,8 +80,9 @@ impl RedistributeHandler<'_> {
         };
         let target = match only {
             Some(only) => {
+                let message = (first.sequence, wish.message.descriptor().expires_at);
                 self.redistribution
-                    .choose_idle(self.queues, queue, only, first.sequence, step.now)
+                    .choose_idle(self.queues, queue, only, message, step.now)
             }
             None => self
                 .redistribution

@@ -39,6 +39,14 @@ impl Credit {
                 *self.consumers.get_or_insert_with(filter, || *readiness) = *readiness;
             }
         }
+        if *self.standby != offer.standby {
+            has_changed = true;
+            has_grown |= self
+                .standby
+                .iter()
+                .any(|it| offer.consumers.contains_key(it) && !offer.standby.contains(it));
+            self.standby = offer.standby.clone().into();
+        }
         if *self.idle != offer.idle {
             has_changed = true;
             (self.idle, self.shared) = (offer.idle.clone().into(), None);

@@ -1,0 +1,128 @@
+//! A message that comes back unread stays for the next get. The simulator tests several pollers together.
+
+use std::time::Duration;
+
+use ferrymq_types::Priority;
+
+use super::cluster::Bench;
+use super::drain::suspend;
+use super::forwarding::deliver;
+use super::harness::{C2, get, message_id, put};
+use super::redistribution::{arrive, bench, offer, open, pass, select};
+use super::sender::MCA;
+use super::uniform_flow::{announce, idle};
+use crate::limits::{POLLING_PERIOD, RESERVATION_WAIT};
+use crate::{Put, Readiness, Request};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+fn message(id: u8) -> Put {
+    let mut message = put("U", &id.to_string());
+    message.descriptor.message_id = message_id(id);
+    message
+}
+
+/// A get finds nothing, and these messages arrive after it.
+fn attract(bench: &mut Bench, messages: &[Put]) {
+    bench.w.get_refused(get("U"));
+    for message in messages {
+        arrive(bench, message.clone());
+    }
+    pass(bench, POLLING_PERIOD + SECOND);
+}
+
+/// One get on QM2. Returns the number of messages that it attracts.
+fn poll(bench: &mut Bench, readiness: Readiness) -> usize {
+    offer(bench, "QM2", "U", readiness);
+    let sent = deliver(&mut bench.w).len();
+    bench.w.disconnect(MCA);
+    pass(bench, POLLING_PERIOD);
+    announce(bench, "QM2", |_| {});
+    assert_eq!(bench.waiting(), [0, 0, 0]);
+    sent
+}
+
+/// Two messages have come back once.
+fn returned() -> Bench {
+    let (mut bench, both) = (bench(), [1, 2].map(message));
+    attract(&mut bench, &both);
+    assert_eq!(poll(&mut bench, Readiness::Polling), 2);
+    attract(&mut bench, &both);
+    bench
+}
+
+#[test]
+fn regression_each_unread_return_outlasts_one_more_get_elsewhere() {
+    for (readiness, pause) in [
+        (Readiness::Polling, 2),
+        (Readiness::Waiting, 60),
+        (Readiness::Polling, 86_400),
+    ] {
+        let mut bench = bench();
+        for returns in 0..4 {
+            attract(&mut bench, &[1, 2].map(message));
+            for _ in 0..returns {
+                assert_eq!(poll(&mut bench, readiness), 0);
+                bench.w.pass(pause * SECOND);
+            }
+            assert_eq!(poll(&mut bench, readiness), 2);
+        }
+    }
+}
+
+#[test]
+fn a_consumer_that_stays_gets_a_reserved_message_by_claim_or_as_a_share() {
+    for (has_handle, moved) in [(false, 2), (true, 1)] {
+        let mut bench = returned();
+        if has_handle {
+            // The handle takes an urgent message and then hangs.
+            let (hung, priority) = (open(&mut bench), Some(Priority::new(9).unwrap()));
+            bench.w.put(Put {
+                priority,
+                ..message(3)
+            });
+            bench.w.ask(C2, Request::Get(hung));
+        }
+        idle(&mut bench, "QM2", None, Readiness::Waiting);
+        pass(&mut bench, RESERVATION_WAIT.saturating_sub(SECOND));
+        assert_eq!(bench.w.browse_texts("U"), ["1", "2"]);
+        pass(&mut bench, 3 * SECOND);
+        assert_eq!(bench.waiting(), [moved, 0, 0], "{has_handle}");
+    }
+}
+
+#[test]
+fn a_reservation_ends_with_its_message_and_does_not_delay_a_drain() {
+    let mut bench = returned();
+    assert_eq!(bench.w.get_text("U"), "1");
+    pass(&mut bench, POLLING_PERIOD + SECOND);
+    assert_eq!(poll(&mut bench, Readiness::Polling), 1);
+
+    let mut bench = returned();
+    suspend(&mut bench, "QM1");
+    select(&mut bench, &[], 100);
+    assert_eq!(bench.waiting(), [2, 0, 0]);
+}
+
+#[test]
+fn a_new_message_with_the_same_id_is_not_reserved() {
+    let (mut bench, mut message) = (bench(), message(1));
+    for _ in 0..2 {
+        message.descriptor.put_time = bench.w.now;
+        attract(&mut bench, std::slice::from_ref(&message));
+        assert_eq!(poll(&mut bench, Readiness::Polling), 1);
+    }
+}
+
+#[test]
+fn regression_a_backlog_whose_first_message_expires_on_the_way_is_reserved_too() {
+    let (mut bench, mut old) = (bench(), message(1));
+    old.descriptor.put_time = bench.w.now;
+    bench.w.pass(60 * SECOND);
+    old.descriptor.expires_at = bench.w.until(6 * SECOND);
+    attract(&mut bench, &[old, message(2)]);
+    assert_eq!(poll(&mut bench, Readiness::Polling), 2);
+    attract(&mut bench, &[3, 2].map(message));
+    assert_eq!(poll(&mut bench, Readiness::Polling), 1);
+    assert_eq!(bench.w.browse_texts("U"), ["2"]);
+}
