@@ -240,8 +240,14 @@ impl Demand {
     ) -> bool {
         let by_id = has_ids(&get.wanted) || later_number(get).is_some();
         let is_covered = !by_id && get.get.source.handle().is_some();
-        let is_known = |id| (is_covered && counts.is_none()) || self.waits.contains_key(&id);
-        if !is_consumer(get) || waiting.is_some_and(is_known) {
+        if !is_consumer(get) || waiting.is_some_and(|id| self.waits.contains_key(&id)) {
+            return false;
+        }
+        if is_covered && waiting.is_some() && counts.is_none() {
+            // The wait may end while its message is being committed.
+            if let Some(interest) = self.interest_of_handle(get) {
+                interest.watch = Watch::First;
+            }
             return false;
         }
         let filter = filter_of(get, get.wanted.ids);
@@ -304,6 +310,13 @@ impl Demand {
         arrival
     }
 
+    fn interest_of_handle(&mut self, get: &PendingGet) -> Option<&mut Interest> {
+        let (queue, filter) = self
+            .handles
+            .get(&(get.connection, get.get.source.handle()?))?;
+        self.interests.get_mut(queue)?.get_mut(filter)
+    }
+
     /// The interest of a get that is made now; `None` if the queue has too many.
     fn interest(
         &mut self,
@@ -326,7 +339,7 @@ impl Demand {
             keeps: Readiness::Waiting,
             is_reviewed: false,
             unserved: None,
-            watch: Watch::First,
+            watch: Watch::Done,
         });
         interest.used = now;
         interest.is_reviewed &= interest.keeps == Readiness::Waiting;

@@ -223,6 +223,7 @@ impl Redistribution {
     pub(crate) fn note_get(&mut self, get: &PendingGet, now: Timestamp) {
         if self.is_member() {
             self.sharing.note_get(get.queue);
+            self.reservations.take_empty_get(get.queue);
             let is_new = self.demand.note_get(get, now) || self.announcement.is_full(get.queue);
             self.review_demand(is_new, now);
         }
@@ -237,6 +238,9 @@ impl Redistribution {
         now: Timestamp,
     ) {
         if self.is_member() {
+            if waiting.is_none() {
+                self.reservations.note_empty_get(get.queue);
+            }
             let counts = self.is_suspended.then_some(|filter: &ConsumerFilter| {
                 self.remaining
                     .counts(&self.kept, transactions, get, filter, now)
@@ -287,16 +291,15 @@ impl Redistribution {
         }
         // The sender's knowledge was out of date, and ours may be too.
         let claim = self.claim_here(queue.id(), wish, self.drain_of(queue.id(), [sequence]));
-        let begins_rest = claim.is_none()
-            && self
-                .rests
-                .insert(queue.id(), now.saturating_add(MOVE_REST))
-                .is_none();
+        if claim.is_none() {
+            self.rests.insert(queue.id(), now.saturating_add(MOVE_REST));
+        }
+        let is_late = claim.is_none() && self.reservations.take_empty_get(queue.id());
         self.reservations.note_arrival(
             queues,
             (queue.id(), sequence),
             (wish.message.descriptor(), backouts),
-            arrival.is_watched || begins_rest,
+            arrival.is_watched || is_late,
         );
         let needs_grant = self.announcement.note_arrival(queue.name());
         self.sharing.note_arrival(queue, sequence, now);

@@ -220,6 +220,20 @@ impl Peers {
         })
     }
 
+    /// Whether a member has a waiting consumer for a message.
+    pub(super) fn waits_for(
+        &self,
+        queue: &QueueName,
+        member: &QueueManagerName,
+        wish: &Wish<'_>,
+    ) -> bool {
+        let credit = self.offers.get(queue).and_then(|it| it.get(member));
+        credit.is_some_and(|it| {
+            it.wanting(wish)
+                .any(|(_, readiness)| *readiness == Readiness::Waiting)
+        })
+    }
+
     pub(super) fn unindexed(&self, queue: &QueueName) -> usize {
         self.usable(queue)
             .map(|(_, _, credit)| credit.consumers.unindexed())

@@ -7,11 +7,12 @@ use ferrymq_types::{
 };
 
 use super::sharing::is_within;
-use super::{Drain, Redistribution, Target};
+use super::{Drain, Redistribution, Target, Wish};
+use crate::catalog::ID_BIT;
 use crate::entry::{Entry, Key};
 use crate::limits::{RESERVATION_WAIT, UNREAD_DEPARTURES_MAX};
-use crate::queues::Queues;
-use crate::work::{BTreeMap, Bookmark, Page, VecDeque};
+use crate::queues::{QueueState, Queues};
+use crate::work::{BTreeMap, BTreeSet, Bookmark, Page, VecDeque};
 
 /// Watched messages that each new one checks. With more than one, the consumed ones cannot pile up.
 const SWEEP_ENTRIES: usize = 2;
@@ -20,8 +21,9 @@ const SWEEP_ENTRIES: usize = 2;
 pub(super) struct Reservations {
     watched: BTreeMap<(ObjectId, Sequence), Watched>,
     swept: Bookmark<(ObjectId, Sequence)>,
-    /// How often each watched message has left.
-    departures: BTreeMap<Identity, u32>,
+    /// The defined queues whose last get ended without a message. A slow move outlasts that get's claim.
+    missed: BTreeSet<ObjectId>,
+    departures: BTreeMap<Identity, Departures>,
     /// The keys of `departures`, oldest first.
     order: VecDeque<Identity>,
 }
@@ -29,10 +31,20 @@ pub(super) struct Reservations {
 /// The queue, message id, put time and backout count, which stay the same while a message moves unread.
 type Identity = (ObjectId, MessageId, Timestamp, u32);
 
+/// How often a watched message has left.
+#[derive(Debug, Default, Clone, Copy)]
+struct Departures {
+    all: u32,
+    /// Only these count against waiting consumers: they show a wait that is shorter than a move.
+    to_waiting: u32,
+}
+
 #[derive(Debug)]
 struct Watched {
     identity: Identity,
-    returns: u32,
+    departures: Departures,
+    /// The member that asked for it last has a waiting consumer.
+    is_awaited: bool,
     /// How often each member has been refused, and when the last refusal began.
     refusals: BTreeMap<QueueManagerName, (u32, Option<Timestamp>)>,
 }
@@ -61,17 +73,34 @@ impl Watch {
 }
 
 impl Watched {
-    fn refuses(&mut self, member: &QueueManagerName, now: Timestamp) -> bool {
+    fn refuses(&mut self, member: &QueueManagerName, waits: bool, now: Timestamp) -> bool {
+        self.is_awaited = waits;
+        let limit = if waits {
+            self.departures.to_waiting
+        } else {
+            self.departures.all
+        };
         let (count, since) = self.refusals.entry(member.clone()).or_default();
-        if *count < self.returns && !is_within(*since, RESERVATION_WAIT, now) {
+        if *count < limit && !is_within(*since, RESERVATION_WAIT, now) {
             (*count, *since) = (count.saturating_add(1), Some(now));
         }
-        is_within(*since, RESERVATION_WAIT, now)
+        *count <= limit && is_within(*since, RESERVATION_WAIT, now)
     }
 }
 
 impl Reservations {
-    /// A message that has been here before is watched in any case.
+    pub(super) fn note_empty_get(&mut self, queue: ObjectId) {
+        if queue.get() & ID_BIT == 0 {
+            self.missed.insert(queue);
+        }
+    }
+
+    /// Forgets that the last get of a queue ended without a message, and returns whether it did.
+    pub(super) fn take_empty_get(&mut self, queue: ObjectId) -> bool {
+        self.missed.remove(&queue)
+    }
+
+    /// After an empty get, a message that has been here before is watched even behind others.
     pub(super) fn note_arrival(
         &mut self,
         queues: &Queues,
@@ -80,14 +109,15 @@ impl Reservations {
         is_watched: bool,
     ) {
         let identity = (queue, message.message_id, message.put_time, backouts);
-        let returns = self.departures.get(&identity).copied().unwrap_or(0);
-        if is_watched || returns > 0 {
+        let departures = self.departures.get(&identity).copied();
+        if is_watched || (departures.is_some() && self.missed.contains(&queue)) {
             self.sweep(queues);
             self.watched.insert(
                 (queue, sequence),
                 Watched {
                     identity,
-                    returns,
+                    departures: departures.unwrap_or_default(),
+                    is_awaited: false,
                     refusals: BTreeMap::new(),
                 },
             );
@@ -114,18 +144,20 @@ impl Reservations {
     }
 
     fn note_departure(&mut self, message: (ObjectId, Sequence)) {
-        let Some(Watched {
-            identity, returns, ..
-        }) = self.watched.remove(&message)
-        else {
+        let Some(watched) = self.watched.remove(&message) else {
             return;
+        };
+        let Departures { all, to_waiting } = watched.departures;
+        let departures = Departures {
+            all: all.saturating_add(1),
+            to_waiting: to_waiting.saturating_add(watched.is_awaited.into()),
         };
         if self
             .departures
-            .insert(identity, returns.saturating_add(1))
+            .insert(watched.identity, departures)
             .is_none()
         {
-            self.order.push_back(identity);
+            self.order.push_back(watched.identity);
         }
         if self.order.len() > UNREAD_DEPARTURES_MAX
             && let Some(oldest) = self.order.pop_front()
@@ -143,15 +175,25 @@ impl Redistribution {
     /// Whether a message, or a group that moves as a whole, is reserved and must not go to `target` yet.
     pub(crate) fn withholds(
         &mut self,
-        queue: ObjectId,
+        queue: &QueueState,
         parcel: &[(Key, Entry)],
+        wish: &Wish<'_>,
         target: &Target,
         now: Timestamp,
     ) -> bool {
-        let sequences = || parcel.iter().map(|(key, _)| key.sequence);
-        sequences().any(|sequence| {
-            let watched = self.reservations.watched.get_mut(&(queue, sequence));
-            watched.is_some_and(|it| it.refuses(&target.queue_manager, now))
-        }) && self.drain_of(queue, sequences()) != Drain::Moves
+        let member = &target.queue_manager;
+        let is_refused = parcel.iter().any(|(key, entry)| {
+            let watched = self
+                .reservations
+                .watched
+                .get_mut(&(queue.id(), key.sequence));
+            watched.is_some_and(|it| {
+                let (.., backouts) = it.identity;
+                let waits = self.peers.waits_for(queue.name(), member, wish);
+                backouts == entry.backout_count && it.refuses(member, waits, now)
+            })
+        });
+        let sequences = parcel.iter().map(|(key, _)| key.sequence);
+        is_refused && self.drain_of(queue.id(), sequences) != Drain::Moves
     }
 }

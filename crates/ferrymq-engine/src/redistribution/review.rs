@@ -96,6 +96,7 @@ impl Redistribution {
             if queues.get(queue).is_none() {
                 self.counts.remove(&queue);
                 self.pauses.forget(queue);
+                self.reservations.take_empty_get(queue);
             }
             self.aim(catalog, queues, queue, Cause::Anything);
         }

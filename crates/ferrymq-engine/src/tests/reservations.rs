@@ -7,7 +7,7 @@ use ferrymq_types::Priority;
 use super::cluster::Bench;
 use super::drain::suspend;
 use super::forwarding::deliver;
-use super::harness::{C2, get, message_id, put};
+use super::harness::{C1, C2, get, message_id, put, unit};
 use super::redistribution::{arrive, bench, offer, open, pass, select};
 use super::sender::MCA;
 use super::uniform_flow::{announce, idle};
@@ -42,11 +42,11 @@ fn poll(bench: &mut Bench, readiness: Readiness) -> usize {
     sent
 }
 
-/// Two messages have come back once.
-fn returned() -> Bench {
+/// Two messages have come back once from such a get.
+fn returned(readiness: Readiness) -> Bench {
     let (mut bench, both) = (bench(), [1, 2].map(message));
     attract(&mut bench, &both);
-    assert_eq!(poll(&mut bench, Readiness::Polling), 2);
+    assert_eq!(poll(&mut bench, readiness), 2);
     attract(&mut bench, &both);
     bench
 }
@@ -73,7 +73,7 @@ fn regression_each_unread_return_outlasts_one_more_get_elsewhere() {
 #[test]
 fn a_consumer_that_stays_gets_a_reserved_message_by_claim_or_as_a_share() {
     for (has_handle, moved) in [(false, 2), (true, 1)] {
-        let mut bench = returned();
+        let mut bench = returned(Readiness::Waiting);
         if has_handle {
             // The handle takes an urgent message and then hangs.
             let (hung, priority) = (open(&mut bench), Some(Priority::new(9).unwrap()));
@@ -93,12 +93,12 @@ fn a_consumer_that_stays_gets_a_reserved_message_by_claim_or_as_a_share() {
 
 #[test]
 fn a_reservation_ends_with_its_message_and_does_not_delay_a_drain() {
-    let mut bench = returned();
+    let mut bench = returned(Readiness::Waiting);
     assert_eq!(bench.w.get_text("U"), "1");
     pass(&mut bench, POLLING_PERIOD + SECOND);
     assert_eq!(poll(&mut bench, Readiness::Polling), 1);
 
-    let mut bench = returned();
+    let mut bench = returned(Readiness::Waiting);
     suspend(&mut bench, "QM1");
     select(&mut bench, &[], 100);
     assert_eq!(bench.waiting(), [2, 0, 0]);
@@ -125,4 +125,46 @@ fn regression_a_backlog_whose_first_message_expires_on_the_way_is_reserved_too()
     attract(&mut bench, &[3, 2].map(message));
     assert_eq!(poll(&mut bench, Readiness::Polling), 1);
     assert_eq!(bench.w.browse_texts("U"), ["2"]);
+}
+
+#[test]
+fn regression_a_return_from_a_poller_does_not_delay_a_waiting_consumer() {
+    let mut bench = returned(Readiness::Polling);
+    assert_eq!(poll(&mut bench, Readiness::Polling), 0);
+    assert_eq!(poll(&mut bench, Readiness::Waiting), 2);
+}
+
+#[test]
+fn regression_a_backout_ends_a_reservation() {
+    let mut bench = returned(Readiness::Waiting);
+    bench.w.begin(C1, unit(100));
+    bench.w.get_in("U", unit(100));
+    bench.w.back_out(C1, unit(100));
+    pass(&mut bench, POLLING_PERIOD + SECOND);
+    assert_eq!(poll(&mut bench, Readiness::Waiting), 2);
+}
+
+#[test]
+fn regression_a_message_is_reserved_only_after_an_empty_get_however_late_it_comes() {
+    for (gets, moved) in [("", 1), ("+", 1), ("-", 0), ("+-", 0)] {
+        for delay in [Duration::ZERO, 2 * POLLING_PERIOD] {
+            let mut bench = bench();
+            for moved in [1, moved] {
+                for outcome in gets.chars() {
+                    if outcome == '+' {
+                        bench.w.put(message(9));
+                    }
+                    bench.w.ask(C1, Request::Get(get("U")));
+                }
+                pass(&mut bench, delay);
+                arrive(&mut bench, message(1));
+                pass(&mut bench, POLLING_PERIOD + SECOND);
+                assert_eq!(
+                    poll(&mut bench, Readiness::Waiting),
+                    moved,
+                    "{gets} {delay:?}"
+                );
+            }
+        }
+    }
 }

@@ -230,6 +230,13 @@ impl RedistributeHandler<'_> {
             Choice::Stay => {}
             Choice::Wait => round.scan.pause(),
             Choice::Move(_) if round.scan.turns_back_at(&wish.message) => {}
+            Choice::Move(target)
+                if self
+                    .redistribution
+                    .withholds(queue, parcel, &wish, &target, step.now) =>
+            {
+                round.scan.pause();
+            }
             Choice::Move(target) => self.send(step, round, parcel, rows, &target),
         }
     }
@@ -242,11 +249,7 @@ impl RedistributeHandler<'_> {
         mut rows: Vec<MessageRow>,
         target: &Target,
     ) {
-        if self.redistribution.is_paused(round.queue)
-            || self
-                .redistribution
-                .withholds(round.queue, parcel, target, step.now)
-        {
+        if self.redistribution.is_paused(round.queue) {
             return round.scan.pause();
         }
         let way = self.queues.get(target.transmission_queue);
