@@ -42,6 +42,7 @@ pub(super) struct DemandReview {
     waits: Bookmark<RequestId>,
     interests: Bookmark<ObjectId, Bookmark<ConsumerFilter>>,
     changed: BTreeMap<ObjectId, Vec<ConsumerFilter>>,
+    abandoned: Vec<ObjectId>,
     is_unsettled: bool,
 }
 
@@ -49,6 +50,11 @@ impl DemandReview {
     /// The queues whose claims changed, with the filters whose claims became weaker.
     pub(super) fn take_changed(&mut self) -> BTreeMap<ObjectId, Vec<ConsumerFilter>> {
         std::mem::take(&mut self.changed)
+    }
+
+    /// The queues of the interests that have ended without an arrival since their last miss.
+    pub(super) fn take_abandoned(&mut self) -> Vec<ObjectId> {
+        std::mem::take(&mut self.abandoned)
     }
 
     /// Whether the demand can change without a get, a close or a disconnect.
@@ -430,6 +436,9 @@ impl Demand {
                 review.changed.entry(queue).or_default();
             }
             let Some(keeps) = keeps else {
+                review
+                    .abandoned
+                    .extend((interest.watch == Watch::First).then_some(queue));
                 return over.push((queue, filter.clone()));
             };
             (interest.keeps, interest.is_reviewed) = (keeps, true);

@@ -53,7 +53,7 @@ use kept_queues::KeptQueues;
 use pauses::Pauses;
 use peers::Peers;
 use remaining::Remaining;
-use reservations::Reservations;
+use reservations::{Reservations, Role};
 use review::{Former, Review};
 use scan::Scans;
 use sharing::Sharing;
@@ -223,7 +223,6 @@ impl Redistribution {
     pub(crate) fn note_get(&mut self, get: &PendingGet, now: Timestamp) {
         if self.is_member() {
             self.sharing.note_get(get.queue);
-            self.reservations.take_empty_get(get.queue);
             let is_new = self.demand.note_get(get, now) || self.announcement.is_full(get.queue);
             self.review_demand(is_new, now);
         }
@@ -238,9 +237,6 @@ impl Redistribution {
         now: Timestamp,
     ) {
         if self.is_member() {
-            if waiting.is_none() {
-                self.reservations.note_empty_get(get.queue);
-            }
             let counts = self.is_suspended.then_some(|filter: &ConsumerFilter| {
                 self.remaining
                     .counts(&self.kept, transactions, get, filter, now)
@@ -294,13 +290,14 @@ impl Redistribution {
         if claim.is_none() {
             self.rests.insert(queue.id(), now.saturating_add(MOVE_REST));
         }
-        let is_late = claim.is_none() && self.reservations.take_empty_get(queue.id());
-        self.reservations.note_arrival(
-            queues,
-            (queue.id(), sequence),
-            (wish.message.descriptor(), backouts),
-            arrival.is_watched || is_late,
-        );
+        let message = wish.message.descriptor();
+        let role = match claim {
+            _ if arrival.is_watched => Role::Leads,
+            Some(_) => Role::Follows,
+            None => self.reservations.note_unclaimed(queue.id(), message, now),
+        };
+        self.reservations
+            .note_arrival(queues, (queue.id(), sequence), (message, backouts), role);
         let needs_grant = self.announcement.note_arrival(queue.name());
         self.sharing.note_arrival(queue, sequence, now);
         self.note_put(queue, now);

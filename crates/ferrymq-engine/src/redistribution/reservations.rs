@@ -1,6 +1,6 @@
 //! Reserves a message that comes back unread, so that slow pollers on two members cannot take it from each other for ever.
 //!
-//! For each such return, every other member is refused for one more [`RESERVATION_WAIT`]. In the end the next get here comes first.
+//! Each such return adds a refusal of [`RESERVATION_WAIT`] for the other members. In the end the next get here comes first.
 
 use ferrymq_types::{
     MessageDescriptor, MessageId, ObjectId, QueueManagerName, Sequence, Timestamp,
@@ -8,11 +8,10 @@ use ferrymq_types::{
 
 use super::sharing::is_within;
 use super::{Drain, Redistribution, Target, Wish};
-use crate::catalog::ID_BIT;
 use crate::entry::{Entry, Key};
-use crate::limits::{RESERVATION_WAIT, UNREAD_DEPARTURES_MAX};
+use crate::limits::{POLLING_PERIOD, RESERVATION_WAIT, UNREAD_DEPARTURES_MAX};
 use crate::queues::{QueueState, Queues};
-use crate::work::{BTreeMap, BTreeSet, Bookmark, Page, VecDeque};
+use crate::work::{BTreeMap, Bookmark, Page, VecDeque};
 
 /// Watched messages that each new one checks. With more than one, the consumed ones cannot pile up.
 const SWEEP_ENTRIES: usize = 2;
@@ -21,8 +20,8 @@ const SWEEP_ENTRIES: usize = 2;
 pub(super) struct Reservations {
     watched: BTreeMap<(ObjectId, Sequence), Watched>,
     swept: Bookmark<(ObjectId, Sequence)>,
-    /// The defined queues whose last get ended without a message. A slow move outlasts that get's claim.
-    missed: BTreeSet<ObjectId>,
+    /// The queues whose consumer has gone before its message came, and when the first late one did come.
+    late: BTreeMap<ObjectId, (Watch, Option<Timestamp>)>,
     departures: BTreeMap<Identity, Departures>,
     /// The keys of `departures`, oldest first.
     order: VecDeque<Identity>,
@@ -35,7 +34,7 @@ type Identity = (ObjectId, MessageId, Timestamp, u32);
 #[derive(Debug, Default, Clone, Copy)]
 struct Departures {
     all: u32,
-    /// Only these count against waiting consumers: they show a wait that is shorter than a move.
+    /// Only these count against waiting consumers: they show a wait, or a handle, that ends before a move does.
     to_waiting: u32,
 }
 
@@ -56,6 +55,17 @@ pub(super) enum Watch {
     /// The first with half of its lifetime left. Older ones may expire before they come back.
     Fresh,
     Done,
+}
+
+/// What an arrival is to the gets here.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role {
+    /// None has asked for it, as in a drain.
+    Unwanted,
+    /// It is watched only if it has left unread before.
+    Follows,
+    /// A [`Watch`] has chosen it.
+    Leads,
 }
 
 impl Watch {
@@ -89,28 +99,44 @@ impl Watched {
 }
 
 impl Reservations {
-    pub(super) fn note_empty_get(&mut self, queue: ObjectId) {
-        if queue.get() & ID_BIT == 0 {
-            self.missed.insert(queue);
+    /// A consumer that found nothing has gone. A slow move may still bring its message.
+    pub(super) fn expect_late(&mut self, queue: ObjectId) {
+        self.late.insert(queue, (Watch::First, None));
+    }
+
+    pub(super) fn forget(&mut self, queue: ObjectId) {
+        self.late.remove(&queue);
+    }
+
+    /// A message has arrived on which no consumer here has a claim.
+    pub(super) fn note_unclaimed(
+        &mut self,
+        queue: ObjectId,
+        message: &MessageDescriptor,
+        now: Timestamp,
+    ) -> Role {
+        let Some((watch, since)) = self.late.get_mut(&queue) else {
+            return Role::Unwanted;
+        };
+        if !is_within(Some(*since.get_or_insert(now)), POLLING_PERIOD, now) {
+            Role::Unwanted
+        } else if watch.note_arrival(message, now) {
+            Role::Leads
+        } else {
+            Role::Follows
         }
     }
 
-    /// Forgets that the last get of a queue ended without a message, and returns whether it did.
-    pub(super) fn take_empty_get(&mut self, queue: ObjectId) -> bool {
-        self.missed.remove(&queue)
-    }
-
-    /// After an empty get, a message that has been here before is watched even behind others.
     pub(super) fn note_arrival(
         &mut self,
         queues: &Queues,
         (queue, sequence): (ObjectId, Sequence),
         (message, backouts): (&MessageDescriptor, u32),
-        is_watched: bool,
+        role: Role,
     ) {
         let identity = (queue, message.message_id, message.put_time, backouts);
         let departures = self.departures.get(&identity).copied();
-        if is_watched || (departures.is_some() && self.missed.contains(&queue)) {
+        if role == Role::Leads || (role == Role::Follows && departures.is_some()) {
             self.sweep(queues);
             self.watched.insert(
                 (queue, sequence),
@@ -172,7 +198,7 @@ impl Redistribution {
         self.reservations.note_departure(message);
     }
 
-    /// Whether a message, or a group that moves as a whole, is reserved and must not go to `target` yet.
+    /// Records that `target` asks for a message or a whole group. Returns whether a reservation refuses it.
     pub(crate) fn withholds(
         &mut self,
         queue: &QueueState,

@@ -96,7 +96,7 @@ impl Redistribution {
             if queues.get(queue).is_none() {
                 self.counts.remove(&queue);
                 self.pauses.forget(queue);
-                self.reservations.take_empty_get(queue);
+                self.reservations.forget(queue);
             }
             self.aim(catalog, queues, queue, Cause::Anything);
         }
@@ -287,6 +287,14 @@ impl Redistribution {
                     }
                 }
             });
+        for queue in review.demand.take_abandoned() {
+            if queues
+                .get(queue)
+                .is_some_and(|q| serves_waiting(catalog, q))
+            {
+                self.reservations.expect_late(queue);
+            }
+        }
         for (queue, weaker) in review.demand.take_changed() {
             if !self.demand.reads(queue) {
                 self.sharing.forget(queue);

@@ -8,11 +8,11 @@ use super::cluster::Bench;
 use super::drain::suspend;
 use super::forwarding::deliver;
 use super::harness::{C1, C2, get, message_id, put, unit};
-use super::redistribution::{arrive, bench, offer, open, pass, select};
+use super::redistribution::{arrive, bench, by_encoding, offer, open, pass, select};
 use super::sender::MCA;
 use super::uniform_flow::{announce, idle};
-use crate::limits::{POLLING_PERIOD, RESERVATION_WAIT};
-use crate::{Put, Readiness, Request};
+use crate::limits::{BACKLOG_STALL, POLLING_PERIOD, RESERVATION_WAIT};
+use crate::{Get, Put, Readiness, Request};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -144,18 +144,47 @@ fn regression_a_backout_ends_a_reservation() {
     assert_eq!(poll(&mut bench, Readiness::Waiting), 2);
 }
 
+fn make_get(bench: &mut Bench, kind: char) {
+    match kind {
+        '-' => {
+            bench.w.get_refused(get("U"));
+        }
+        'c' => {
+            let waiting = Get {
+                wait_until: bench.w.until(60 * SECOND),
+                ..open(bench)
+            };
+            bench.w.ask(C2, Request::Get(waiting));
+            bench.w.disconnect(C2);
+        }
+        _ => {
+            let mut local = message(9);
+            local.descriptor.encoding = 9;
+            bench.w.put(local);
+            bench.w.get(Get {
+                selector: (kind == 's').then(|| by_encoding(9)),
+                ..get("U")
+            });
+        }
+    }
+}
+
 #[test]
 fn regression_a_message_is_reserved_only_after_an_empty_get_however_late_it_comes() {
-    for (gets, moved) in [("", 1), ("+", 1), ("-", 0), ("+-", 0)] {
+    // A get succeeds (+), is empty (-), is cancelled (c), or succeeds with another selector (s).
+    for (gets, moved) in [
+        ("", 1),
+        ("+", 1),
+        ("s", 1),
+        ("-", 0),
+        ("+-", 0),
+        ("-s", 0),
+        ("c", 0),
+    ] {
         for delay in [Duration::ZERO, 2 * POLLING_PERIOD] {
             let mut bench = bench();
             for moved in [1, moved] {
-                for outcome in gets.chars() {
-                    if outcome == '+' {
-                        bench.w.put(message(9));
-                    }
-                    bench.w.ask(C1, Request::Get(get("U")));
-                }
+                gets.chars().for_each(|kind| make_get(&mut bench, kind));
                 pass(&mut bench, delay);
                 arrive(&mut bench, message(1));
                 pass(&mut bench, POLLING_PERIOD + SECOND);
@@ -167,4 +196,19 @@ fn regression_a_message_is_reserved_only_after_an_empty_get_however_late_it_come
             }
         }
     }
+}
+
+#[test]
+fn regression_a_slow_poller_with_a_handle_gets_its_message_on_a_suspended_member() {
+    let mut bench = bench();
+    suspend(&mut bench, "QM1");
+    let handle = open(&mut bench);
+    for moved in [1, 0] {
+        bench.w.get_refused(handle.clone());
+        arrive(&mut bench, message(1));
+        pass(&mut bench, BACKLOG_STALL + SECOND);
+        assert_eq!(poll(&mut bench, Readiness::Waiting), moved);
+    }
+    let id = bench.w.ask(C2, Request::Get(handle));
+    assert!(bench.w.got(id).is_some());
 }
