@@ -52,7 +52,7 @@ impl DemandReview {
         std::mem::take(&mut self.changed)
     }
 
-    /// The queues of the interests that have ended without an arrival since their last miss.
+    /// The queues of the interests that have ended while their [`Watch`] still expected an arrival.
     pub(super) fn take_abandoned(&mut self) -> Vec<ObjectId> {
         std::mem::take(&mut self.abandoned)
     }
@@ -438,7 +438,7 @@ impl Demand {
             let Some(keeps) = keeps else {
                 review
                     .abandoned
-                    .extend((interest.watch == Watch::First).then_some(queue));
+                    .extend((interest.watch != Watch::Done).then_some(queue));
                 return over.push((queue, filter.clone()));
             };
             (interest.keeps, interest.is_reviewed) = (keeps, true);

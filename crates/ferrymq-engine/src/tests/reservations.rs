@@ -170,7 +170,7 @@ fn make_get(bench: &mut Bench, kind: char) {
 }
 
 #[test]
-fn regression_a_message_is_reserved_only_after_an_empty_get_however_late_it_comes() {
+fn regression_only_an_empty_get_starts_a_watch_however_late_its_message_comes() {
     // A get succeeds (+), is empty (-), is cancelled (c), or succeeds with another selector (s).
     for (gets, moved) in [
         ("", 1),
@@ -211,4 +211,22 @@ fn regression_a_slow_poller_with_a_handle_gets_its_message_on_a_suspended_member
     }
     let id = bench.w.ask(C2, Request::Get(handle));
     assert!(bench.w.got(id).is_some());
+}
+
+#[test]
+fn regression_a_late_arrival_is_reserved_behind_other_messages() {
+    let mut bench = bench();
+    for ids in [&[2][..], &[3, 2]] {
+        let mut old = message(1);
+        old.descriptor.put_time = bench.w.now;
+        bench.w.pass(60 * SECOND);
+        old.descriptor.expires_at = bench.w.until(SECOND);
+        attract(&mut bench, &[old]);
+        for id in ids {
+            arrive(&mut bench, message(*id));
+        }
+        pass(&mut bench, SECOND);
+        assert_eq!(poll(&mut bench, Readiness::Polling), 1);
+    }
+    assert_eq!(bench.w.browse_texts("U"), ["2"]);
 }
