@@ -194,16 +194,20 @@ impl Backoff {
             && now.since(self.began) < MOVE_REST
     }
 
-    /// Whether several visits since `start` have consumed nothing, and another one is due: within twice their longest pause.
-    pub(super) fn may_return(&mut self, start: Timestamp, now: Timestamp) -> bool {
-        let previous = self.previous.filter(|it| *it >= start);
+    /// Notes the pause before this visit, if the previous one was during the drain and consumed nothing.
+    pub(super) fn measure_pause(&mut self, drain_start: Timestamp) {
+        let previous = self.previous.filter(|it| *it >= drain_start);
         self.longest_pause = previous.map_or(Duration::ZERO, |it| {
             self.longest_pause.max(self.began.since(it))
         });
+    }
+
+    /// Whether another visit is due: within twice the longest pause.
+    pub(super) fn may_return(&self, now: Timestamp) -> bool {
         is_within(self.asked, self.longest_pause.saturating_mul(2), now)
     }
 
-    /// Whether [`Self::may_return`] has seen a pause.
+    /// Whether a pause has been measured.
     pub(super) const fn is_scheduled(&self) -> bool {
         !self.longest_pause.is_zero()
     }

@@ -446,7 +446,10 @@ impl Demand {
     ) -> bool {
         let mut over = Vec::new();
         let mut check = |queue: ObjectId, filter: &ConsumerFilter, interest: &mut Interest| {
-            let may_return = drain_start.is_some_and(|it| interest.backoff.may_return(it, now));
+            if let Some(start) = drain_start {
+                interest.backoff.measure_pause(start);
+            }
+            let may_return = drain_start.is_some() && interest.backoff.may_return(now);
             let keeps = (interest.keeps(filter, now)).or(may_return.then_some(Readiness::Polling));
             // The get may have another filter. The visit then seems to last as long as its handle.
             let is_waiting = interest.holders > 0
