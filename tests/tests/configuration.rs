@@ -131,7 +131,10 @@ fn regression_an_import_leaves_no_access_after_a_failed_move_in_any_order() {
     let before = dev.check(&["config", "export"], 0).0;
     let import = |script: &[String]| {
         let file = home.file("a.mqsc", script.join("\n"));
-        let (out, error) = dev.check(&["config", "import", "--from", "ibm", &file], 10);
+        let (out, error) = dev.check(
+            &["config", "import", "--from=ibm", "--keep-grants", &file],
+            10,
+        );
         assert_eq!(dev.check(&["config", "export"], 0).0, before, "{out}");
         error
     };

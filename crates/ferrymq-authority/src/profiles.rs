@@ -5,24 +5,13 @@
 use core::cmp::Ordering;
 
 use ferrymq_objects::AuthorityProfile;
-use ferrymq_types::Glob;
 
 use crate::rights::Grant;
-
-pub(crate) fn is_generic(profile: &AuthorityProfile) -> bool {
-    profile.as_str().contains(['*', '?'])
-}
-
-/// Whether a profile covers `name` with a qualifier for each `**`. Otherwise it grants nothing: earlier releases did not apply `PAY.**`
-/// to `PAY`, and an upgrade must not open a queue.
-pub(crate) fn can_open(profile: &AuthorityProfile, name: &str) -> bool {
-    Glob::Qualifiers.matches(profile.as_str(), name)
-}
 
 /// The most specific of one user's or group's records that can open `name`.
 pub(crate) fn best<'a>(records: &[Grant<'a>], name: &str) -> Option<Grant<'a>> {
     let all = records.iter().copied();
-    most_specific(all.filter(|it| can_open(it.profile, name)))
+    most_specific(all.filter(|it| it.profile.can_open(name)))
 }
 
 /// A record that cannot open `name`, but covers it more specifically than one of those `deciding` so far. It must allow a call too.
@@ -31,7 +20,7 @@ pub(crate) fn restriction<'a>(
     name: &str,
     deciding: &[Grant<'a>],
 ) -> Option<Grant<'a>> {
-    if !deciding.iter().all(|it| is_generic(it.profile)) {
+    if !deciding.iter().all(|it| it.profile.is_generic()) {
         return None;
     }
     let restricts = |record: &Grant<'_>| {
@@ -40,7 +29,7 @@ pub(crate) fn restriction<'a>(
         let is_beaten = |other: &Grant<'_>| specificity(pattern, other.profile.as_str()).is_gt();
         deciding.iter().any(is_beaten)
             && record.profile.covers(name)
-            && !can_open(record.profile, name)
+            && !record.profile.can_open(name)
     };
     most_specific(records.iter().copied().filter(restricts)).filter(|it| !deciding.contains(it))
 }
@@ -56,10 +45,10 @@ pub(crate) fn specificity(one: &str, other: &str) -> Ordering {
     ranks(one).chain([END]).cmp(ranks(other).chain([END]))
 }
 
-/// Orders profiles by precedence: where both cover a name, the greater one decides.
+/// Orders profiles by precedence: where both can open a name, the greater one decides.
 #[must_use]
 pub fn compare_profiles(one: &AuthorityProfile, other: &AuthorityProfile) -> Ordering {
-    (is_generic(other).cmp(&is_generic(one)))
+    (other.is_generic().cmp(&one.is_generic()))
         .then_with(|| specificity(one.as_str(), other.as_str()))
         .then_with(|| one.cmp(other))
 }

@@ -3,7 +3,7 @@
 use ferrymq_objects::{Queue, QueueManager, Usage};
 use ferrymq_types::{Glob, QueueName};
 
-use crate::profiles::{best, can_open, is_generic, most_specific, restriction, specificity};
+use crate::profiles::{best, most_specific, restriction, specificity};
 use crate::rights::Grant;
 
 /// The profiles with which `ferrymq init` closes the queues of failed messages. Those queues are recognised without their names.
@@ -66,19 +66,19 @@ impl QueueForms {
     fn for_known_name<'a>(&self, records: &[Grant<'a>]) -> Vec<Grant<'a>> {
         let name = self.name.as_str();
         let own = best(records, name);
-        let is_own_exact = own.is_some_and(|own| !is_generic(own.profile));
+        let is_own_exact = own.is_some_and(|own| !own.profile.is_generic());
         let (mut deciding, mut is_replaced) = (Vec::new(), false);
         let former = self.former.iter().map(QueueName::as_str);
         for form in former.chain([self.name.mq_name()]) {
             let Some(other) = best(records, form) else {
                 continue;
             };
-            if can_open(other.profile, name) || (is_own_exact && is_generic(other.profile)) {
+            if other.profile.can_open(name) || (is_own_exact && other.profile.is_generic()) {
                 continue;
             }
-            is_replaced |= if is_generic(other.profile) {
+            is_replaced |= if other.profile.is_generic() {
                 // It has beaten that profile for this form, as in release 0.2.0.
-                own.is_none_or(|own| can_open(own.profile, form))
+                own.is_none_or(|own| own.profile.can_open(form))
             } else {
                 !is_own_exact
             };
@@ -98,14 +98,14 @@ fn for_unknown_name<'a>(
     is_failure_queue: bool,
 ) -> Vec<Grant<'a>> {
     let found = match best(records, name) {
-        Some(found) if is_generic(found.profile) => found,
+        Some(found) if found.profile.is_generic() => found,
         exact_or_none => return Vec::from_iter(exact_or_none),
     };
     let is_cut = stem.len() == QueueName::STEM_LENGTH_MAX;
-    let generic = || records.iter().copied().filter(|it| is_generic(it.profile));
+    let generic = || records.iter().copied().filter(|it| it.profile.is_generic());
     let certain = most_specific(generic().filter(|Grant { profile, .. }| {
-        (profile.as_str().starts_with(stem) && can_open(profile, name))
-            || (can_open(profile, stem) && (!is_cut || profile.as_str().ends_with("**")))
+        (profile.as_str().starts_with(stem) && profile.can_open(name))
+            || (profile.can_open(stem) && (!is_cut || profile.as_str().ends_with("**")))
     }));
     let possible = generic().filter(|record| {
         let pattern = record.profile.as_str().replace(['-', ':'], "_");
@@ -122,7 +122,7 @@ fn for_unknown_name<'a>(
             // An underscore in the stem may have been a hyphen, which that profile does not match.
             specificity(&pattern, certain).is_lt() && !certain.contains('_')
         };
-        !can_open(record.profile, name)
+        !record.profile.can_open(name)
             && !certain.is_some_and(is_hidden)
             && starts.any(|start| Glob::OptionalQualifiers.matches(start, stem))
     });

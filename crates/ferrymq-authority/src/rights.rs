@@ -11,7 +11,7 @@ use ferrymq_objects::{
 };
 use ferrymq_types::{QueueManagerName, QueueName, TemporaryName};
 
-use crate::profiles::{best, can_open, restriction};
+use crate::profiles::{best, restriction};
 use crate::queue_profiles::QueueForms;
 
 /// The group that everybody is in.
@@ -84,6 +84,30 @@ pub fn grants<'a>(
     object: AuthorityObject,
     name: &str,
 ) -> Vec<Grant<'a>> {
+    grants_of(queue_manager, entities(user), object, name)
+}
+
+/// The profiles that decide for one user or group, and what they allow together.
+#[must_use]
+pub fn entity_rights<'a>(
+    queue_manager: &'a QueueManager,
+    entity: &Entity,
+    object: AuthorityObject,
+    name: &str,
+) -> (Vec<&'a AuthorityProfile>, BTreeSet<Authority>) {
+    let records = grants_of(queue_manager, [entity.clone()].into_iter(), object, name);
+    let allowed = records.iter().map(|it| it.authorities.clone());
+    let allowed = allowed.reduce(|one, other| &one & &other);
+    let profiles = records.iter().map(|it| it.profile).collect();
+    (profiles, allowed.unwrap_or_default())
+}
+
+fn grants_of<'a>(
+    queue_manager: &'a QueueManager,
+    entities: impl Iterator<Item = Entity>,
+    object: AuthorityObject,
+    name: &str,
+) -> Vec<Grant<'a>> {
     let is_queue = object == AuthorityObject::Queue;
     let forms = is_queue
         .then(|| QueueForms::of(queue_manager, name))
@@ -95,7 +119,7 @@ pub fn grants<'a>(
             profile.object() == object && (forms.is_some() || covers(profile, name))
         })
         .collect();
-    entities(user)
+    entities
         .flat_map(|entity| {
             let records = covering.iter().filter_map(|(profile, records)| {
                 let (entity, authorities) = records.get_key_value(&entity)?;
@@ -255,7 +279,7 @@ fn withheld_grant(
             profile.object() == *object
                 && own.any(|allowed| !allowed.is_disjoint(missing))
                 && covers(profile, name)
-                && !can_open(profile, name)
+                && !profile.can_open(name)
         })?;
     Some(format!(
         "PROFILE({}) grants access only to names that have a part in the place of **. To open this one, set a record with PROFILE('{name}')",

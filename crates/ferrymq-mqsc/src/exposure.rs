@@ -4,14 +4,14 @@
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_authority::{User, grants, records_decide};
+use ferrymq_authority::{entity_rights, records_decide};
 use ferrymq_objects::{
-    Action, Authority, AuthorityChange, AuthorityObject, AuthorityProfile, Entity, ExpiryAction,
-    LocalQueue, Queue, QueueManager, Usage, quote,
+    Action, AuthorityChange, AuthorityObject, AuthorityProfile, Entity, ExpiryAction, LocalQueue,
+    Queue, QueueManager, Usage, quote,
 };
-use ferrymq_types::{Glob, QueueName};
+use ferrymq_types::QueueName;
 
-const ACCESS: [Authority; 3] = [Authority::Browse, Authority::Get, Authority::Put];
+use crate::access_text::{access_words, describe};
 
 /// With more queues, a command does not search all for those whose failed messages go to its own: a script would take quadratic time.
 const SEARCHED_MAX: usize = 500;
@@ -85,7 +85,7 @@ fn opened_by(
 ) -> Purposes {
     let may_open = match change {
         AuthorityChange::Set { add, .. } => {
-            is_generic(profile) && ACCESS.iter().any(|it| add.contains(it))
+            is_queue_pattern(profile) && access_words(add).is_some()
         }
         // A wider profile takes its place.
         AuthorityChange::Delete => profile.object() == AuthorityObject::Queue,
@@ -164,13 +164,8 @@ fn add_policy_targets(objects: &QueueManager, name: &str, found: &mut Purposes) 
     }
 }
 
-fn is_generic(profile: &AuthorityProfile) -> bool {
-    profile.object() == AuthorityObject::Queue && profile.as_str().contains(['*', '?'])
-}
-
-/// A user or group, as MQSC names it.
-pub(crate) fn describe(entity: &Entity) -> String {
-    format!("{}({})", entity.type_word(), quote(entity.name()))
+fn is_queue_pattern(profile: &AuthorityProfile) -> bool {
+    profile.object() == AuthorityObject::Queue && profile.is_generic()
 }
 
 struct Review<'a> {
@@ -199,7 +194,7 @@ impl<'a> Review<'a> {
     /// Whether it opens ordinary queues too. One that does not, such as `DLQ.**`, was written for these queues.
     fn is_broad(&self, profile: &AuthorityProfile) -> bool {
         let mut names = self.objects.queues.keys();
-        let opens = |name: &QueueName| Glob::Qualifiers.matches(profile.as_str(), name.as_str());
+        let opens = |name: &QueueName| profile.can_open(name.as_str());
         profile.as_str() == "**" || names.any(|name| opens(name) && !self.all().contains_key(name))
     }
 
@@ -211,7 +206,7 @@ impl<'a> Review<'a> {
             .objects
             .authorities
             .iter()
-            .filter(|(profile, _)| is_generic(profile));
+            .filter(|(profile, _)| is_queue_pattern(profile));
         let entities: BTreeSet<_> = generic
             .flat_map(|(_, records)| records.keys())
             .filter(|it| is_concerned(it))
@@ -241,24 +236,10 @@ impl<'a> Review<'a> {
         entity: &Entity,
         queue: &QueueName,
     ) -> Option<(&'a AuthorityProfile, String)> {
-        let user = User {
-            name: entity.name().to_owned(),
-            groups: BTreeSet::from([entity.name().to_owned()]),
-            administrator: false,
-        };
-        let mut records = grants(self.objects, &user, AuthorityObject::Queue, queue.as_str());
-        records.retain(|it| it.entity == entity);
-        let is_given = |authority: &Authority| {
-            records
-                .iter()
-                .all(|it| is_generic(it.profile) && it.authorities.contains(authority))
-        };
-        let access: Vec<_> = ACCESS
-            .into_iter()
-            .filter(is_given)
-            .map(Authority::type_word)
-            .collect();
-        let record = records.first().filter(|_| !access.is_empty())?;
-        Some((record.profile, access.join(",")))
+        let (profiles, allowed) =
+            entity_rights(self.objects, entity, AuthorityObject::Queue, queue.as_str());
+        let are_generic = profiles.iter().all(|it| it.is_generic());
+        let profile = profiles.first().filter(|_| are_generic)?;
+        Some((profile, access_words(&allowed)?))
     }
 }

@@ -279,7 +279,7 @@ impl<'a> InterimAccess<'a> {
                     .collect(),
                 [].into(),
             ),
-            DefinitionKey::Authorities(profile) if !profile.as_str().contains(['*', '?']) => {
+            DefinitionKey::Authorities(profile) if !profile.is_generic() => {
                 ([].into(), only(example(profile)))
             }
             DefinitionKey::Authorities(profile) => {

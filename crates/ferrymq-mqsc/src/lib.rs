@@ -12,7 +12,7 @@
     clippy::arithmetic_side_effects
 )]
 
-mod access_differences;
+mod access_text;
 mod admission;
 mod application_display;
 mod authority_commands;
@@ -34,6 +34,7 @@ mod exposure;
 mod findings;
 mod foreign;
 mod holds;
+mod inherited_access;
 mod inserts;
 mod interim_access;
 mod judgement;
@@ -59,6 +60,7 @@ mod script;
 mod script_failures;
 mod script_guard;
 mod secrets;
+mod short_matches;
 mod similar_names;
 mod statement;
 mod statement_text;
@@ -70,7 +72,6 @@ mod topic_display;
 mod value_checks;
 mod words;
 
-pub use access_differences::import_warnings;
 pub use application_display::{
     ApplicationInstance, ApplicationMember, ApplicationStatus, display_applications,
 };
@@ -86,6 +87,7 @@ pub use exposure::{exposed_by, newly_exposed};
 pub use findings::{Finding, FindingKind, findings};
 pub use foreign::{NotReadable, Product, Translated, translate};
 pub use holds::{Diagnosis, Hold, HoldCause};
+pub use inherited_access::inherited_access;
 pub use inserts::fill_inserts;
 pub use interim_access::{InterimAccess, needed_purge, opens_anything};
 pub use judgement::{Judgement, Verdict};
@@ -112,6 +114,7 @@ pub use script_failures::{
 };
 pub use script_guard::{ScriptGuard, emptied_queue, is_interruption, purged_queue, runs_alone};
 pub use secrets::without_secrets;
+pub use short_matches::{lost_access, newly_withheld};
 pub use similar_names::similar_queue;
 pub use statement::{
     AuthorityQuery, ChannelCheck, ClusterNames, Display, DisplayNoun, Filter, FilterValue,

@@ -100,7 +100,7 @@ impl<'a> Context<'a> {
         let mut with_patterns = BTreeSet::new();
         for definition in old {
             if let Subject::Authority { profile, entity } = &definition.subject
-                && profile.as_str().contains(['*', '?'])
+                && profile.is_generic()
             {
                 with_patterns.insert((profile.object(), entity));
             }

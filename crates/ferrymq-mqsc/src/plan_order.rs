@@ -11,10 +11,10 @@
 use core::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_authority::{User, compare_channel_profiles, compare_profiles, compare_rules, grants};
+use ferrymq_authority::{compare_channel_profiles, compare_profiles, compare_rules, entity_rights};
 use ferrymq_objects::{
-    AttributeValue, Authority, AuthorityObject, AuthorityProfile, ChannelRule, Entity, KeptKind,
-    ObjectKind, QueueManager,
+    AttributeValue, AuthorityObject, AuthorityProfile, ChannelRule, Entity, KeptKind, ObjectKind,
+    QueueManager,
 };
 
 use crate::export::Subject;
@@ -171,8 +171,8 @@ pub fn protecting_records(
     let mut found = BTreeSet::new();
     for queue in kept {
         for entity in &entities {
-            let (profiles, old) = deciding(before, entity, AuthorityObject::Queue, queue);
-            if !deciding(&after, entity, AuthorityObject::Queue, queue)
+            let (profiles, old) = entity_rights(before, entity, AuthorityObject::Queue, queue);
+            if !entity_rights(&after, entity, AuthorityObject::Queue, queue)
                 .1
                 .is_subset(&old)
             {
@@ -182,24 +182,4 @@ pub fn protecting_records(
         }
     }
     found
-}
-
-/// The profiles that decide for a user or group, and what they allow.
-pub(crate) fn deciding<'a>(
-    objects: &'a QueueManager,
-    entity: &Entity,
-    kind: AuthorityObject,
-    name: &str,
-) -> (Vec<&'a AuthorityProfile>, BTreeSet<Authority>) {
-    let user = User {
-        name: entity.name().to_owned(),
-        groups: BTreeSet::from([entity.name().to_owned()]),
-        administrator: false,
-    };
-    let mut records = grants(objects, &user, kind, name);
-    records.retain(|it| it.entity == entity);
-    let allowed = records.iter().map(|it| it.authorities.clone());
-    let allowed = allowed.reduce(|one, other| &one & &other);
-    let profiles = records.iter().map(|it| it.profile).collect();
-    (profiles, allowed.unwrap_or_default())
 }

@@ -21,8 +21,6 @@ pub fn risks(queue_manager: &QueueManager) -> Vec<String> {
     }
     risks.extend(crate::exposure::exposures(queue_manager));
     risks.extend(ferrymq_authority::review_records(queue_manager));
-    risks.extend(crate::access_differences::short_match_warnings(
-        queue_manager,
-    ));
+    risks.extend(crate::short_matches::withheld_grants(queue_manager));
     risks
 }

@@ -12,6 +12,15 @@ use ferrymq_types::{ChannelName, ObjectName, QueueManagerName, QueueName};
 
 use crate::{Rehearsal, Statement};
 
+/// Whether applications can use the queue's name as that of a queue manager.
+pub(crate) fn leads_to_queue_manager(queue: &Queue) -> bool {
+    match queue {
+        Queue::Local(local) => local.usage == Usage::Transmission,
+        Queue::Remote(remote) => remote.remote_name.is_none(),
+        Queue::Alias(_) | Queue::Model(_) => false,
+    }
+}
+
 /// Where messages can be read.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Place {

@@ -338,6 +338,19 @@ impl AuthorityProfile {
     pub fn covers(&self, name: &str) -> bool {
         self.profile == name || Glob::OptionalQualifiers.matches(&self.profile, name)
     }
+
+    /// Whether it covers `name` with a qualifier for each `**`. Otherwise it grants nothing: earlier releases did not apply `PAY.**` to
+    /// `PAY`, and an upgrade must not open a queue.
+    #[must_use]
+    pub fn can_open(&self, name: &str) -> bool {
+        Glob::Qualifiers.matches(&self.profile, name)
+    }
+
+    /// Whether it has a wildcard.
+    #[must_use]
+    pub fn is_generic(&self) -> bool {
+        self.profile.contains(['*', '?'])
+    }
 }
 
 /// What users and groups may do with the objects of one profile.

@@ -231,7 +231,12 @@ fn regression_an_import_has_the_result_of_the_commands_that_it_reports_as_accept
         let file = homes[0].file("a.mqsc", script.replace(';', "\n"));
         let (out, _) = imported.check(
             &[
-                "config", "import", "--from", "ibm", &file, "--output", "json",
+                "config",
+                "import",
+                "--from=ibm",
+                "--keep-grants",
+                &file,
+                "--output=json",
             ],
             10,
         );
@@ -281,7 +286,7 @@ fn regression_nothing_is_imported_if_the_caller_may_not_set_a_restriction() {
         { record IN QUEUE CRT,CHG; echo 'DEFINE QALIAS(IN) TARGET(FIRST); ALTER QALIAS(IN) TARGET(ORDERS)'; } >script
         ferrymq config import --from ibm script 2>&1 | grep 'you lack the authority' >/dev/null
         ferrymq mqsc -q -e "$(head -1 script)"
-        ferrymq config import --from ibm script
+        ferrymq config import --from ibm --keep-grants script
     "#;
     let out = shell::run(&Home::new(), script);
     assert_has(&out, "you lack the authority for it");
@@ -508,7 +513,7 @@ fn regression_stopping_a_channel_on_one_uniform_member_allows_no_early_grant() {
         record="SET AUTHREC PROFILE(PAY) OBJTYPE(QUEUE) GROUP('newcomers')"
         ferrymq mqsc -e 'DEFINE QLOCAL(PAY)'
         printf '%s\n' 'STOP CHANNEL(APP.SVRCONN)' "$record AUTHADD(GET)" 'CLEAR QLOCAL(PAY)' 'START CHANNEL(APP.SVRCONN)' >script
-        for command in 'mqsc -f' 'config import --from ibm'; do
+        for command in 'mqsc -f' 'config import --from ibm --keep-grants'; do
             ferrymq put PAY old
             ferrymq $command script | grep 'covers only one member'
         done

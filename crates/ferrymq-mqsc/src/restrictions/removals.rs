@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_authority::blocks_partners_of;
+use ferrymq_authority::{blocks_partners_of, entity_rights};
 use ferrymq_objects::{
     Action, AuthorityChange, AuthorityObject, ChannelRule, Entity, QueueManager, RuleChange,
 };
@@ -10,7 +10,6 @@ use ferrymq_types::{ChannelName, Glob, QueueName};
 
 use crate::admission::Admission;
 use crate::interim_access::reads;
-use crate::plan_order::deciding;
 use crate::{Rehearsal, Restrictions};
 
 /// A command and its position.
@@ -45,7 +44,7 @@ pub(super) fn of_authorities(
     }
     let found = by_entity.into_iter().flat_map(|(entity, steps)| {
         opening(script.before(), &steps, |states| {
-            let [kept, removed] = states.map(|it| deciding(it, entity, kind, name).1);
+            let [kept, removed] = states.map(|it| entity_rights(it, entity, kind, name).1);
             if removed.is_subset(&kept) {
                 Effect::Harmless
             } else if kept.difference(&removed).any(|it| reads(*it)) {

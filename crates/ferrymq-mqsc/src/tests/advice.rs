@@ -3,9 +3,8 @@
 use ferrymq_types::QueueName;
 
 use super::Bench;
-use crate::access_differences::short_match_warnings;
 use crate::exposure::exposures;
-use crate::{exposed_by, import_warnings, parse, similar_queue};
+use crate::{exposed_by, lost_access, newly_withheld, parse, similar_queue};
 
 fn grant(profile: &str, authorities: &str) -> String {
     format!("SET AUTHREC PROFILE('{profile}') OBJTYPE(QUEUE) GROUP('Apps') AUTHADD({authorities})")
@@ -192,75 +191,37 @@ fn the_warning_for_an_object_that_refuses_callers_begins_with_that() {
 
 #[test]
 fn a_profile_that_covers_a_name_without_a_qualifier_is_reported_until_that_has_a_record() {
-    let takes = "unlike in earlier releases, PROFILE('%') takes GET on # from GROUP('Apps')";
-    let withholds = "unlike in IBM MQ, PROFILE('%') does not give GROUP('Apps') PUT on #";
-    for (profile, allowed, queue, expected) in [
-        ("PAY.**", "NONE", "PAY", &[takes][..]),
-        ("**.PAY", "PUT", "PAY", &[takes, withholds]),
-        ("A.**.P*", "GET,PUT", "A.PAY", &[withholds]),
-        ("**.A.**", "NONE", "A.PAY", &[takes]),
-        ("PAY.**", "GET,INQ", "PAY", &[]),
-        ("PAY.**", "NONE", "PAYROLL", &[]),
-        ("PAY**", "NONE", "PAY", &[]),
+    // The last two: what remains if the loss is accepted, and whether PUT is withheld.
+    for (profile, allowed, queue, remaining, is_withheld) in [
+        ("PAY.**", "NONE", "PAY", Some("NONE"), false),
+        ("**.PAY", "PUT,INQ", "PAY", Some("INQ"), true),
+        ("A.**.P*", "GET,PUT", "A.PAY", None, true),
+        ("**.A.**", "NONE", "A.PAY", Some("NONE"), false),
+        ("PAY.**", "GET", "PAY", None, false),
+        ("PAY.**", "NONE", "PAYROLL", None, false),
+        ("PAY**", "NONE", "PAY", None, false),
     ] {
+        let lost = Vec::from_iter(remaining.map(|it| format!(
+            "unlike in earlier releases, PROFILE('{profile}') takes GET on {queue} from GROUP('Apps'); restore that with {}, or keep it closed with AUTHADD({it}) instead",
+            grant(queue, "GET,INQ")
+        )));
+        let withheld = Vec::from_iter(is_withheld.then(|| format!(
+            "unlike in IBM MQ, PROFILE('{profile}') does not give GROUP('Apps') PUT on {queue}; if that access is needed, give it a record with PROFILE('{queue}')"
+        )));
         let mut bench = Bench::new();
-        bench.must(&format!("DEF QL({queue})"));
-        bench.must(&grant("**", "GET"));
+        bench.must(&grant("**", "GET,INQ"));
         bench.must(&grant(profile, allowed));
-        let expected = expected.iter().map(|it| {
-            let start = it.replace('%', profile).replace('#', queue);
-            format!("{start}; if that access is needed, give it a record with PROFILE('{queue}')")
-        });
-        assert_eq!(short_match_warnings(bench.qm1()), Vec::from_iter(expected));
-        bench.must(&grant(queue, allowed));
-        assert_eq!(short_match_warnings(bench.qm1()), [""; 0]);
-    }
-}
-
-#[test]
-fn regression_an_import_names_the_earlier_records_that_open_its_objects() {
-    let import = |earlier: &[&str], script: &[&str]| {
-        let mut bench = Bench::new();
-        bench.must("DEF QL(OLD)");
-        for command in earlier {
-            bench.must(command);
-        }
+        assert_eq!(lost_access(bench.qm1(), &[]), [""; 0]);
+        assert_eq!(lost_access(bench.qm1(), &[queue.to_owned()]), lost);
         let before = bench.qm1().clone();
-        for command in script {
-            bench.must(command);
-        }
-        import_warnings(&before, bench.qm1())
-    };
-    let (broad, closed) = (grant("**", "GET,INQ"), grant("PAY.**", "NONE"));
-    let topics = "SET AUTHREC PROFILE(SYSTEM.BASE.TOPIC) OBJTYPE(TOPIC) GROUP('Apps') AUTHADD(SUB)";
-    let routes = "SET AUTHREC PROFILE('**') OBJTYPE(RQMNAME) GROUP('Apps') AUTHADD(PUT)";
-    let exact = grant("BANK", "NONE");
-    let script = [
-        "DEF QL(BANK) USAGE(XMITQ)",
-        "DEF QL(HR.A)",
-        "DEF QL(HR.B)",
-        "DEF QL(PAY)",
-        "DEF TOPIC(NEWS) TOPICSTR('news')",
-        &closed,
-        &exact,
-        "SET AUTHREC PROFILE('PAY.**') OBJTYPE(QUEUE) GROUP('pay') AUTHADD(GET)",
-    ];
-    let warnings = import(&[&broad, routes, topics], &script);
-    assert_eq!(
-        warnings,
-        [
-            "the existing PROFILE('**') gives GROUP('Apps') GET on the imported HR.A and 1 more; grant the access that your other objects need, then revoke it with SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) GROUP('Apps') AUTHRMV(GET)",
-            "the existing PROFILE('**') gives GROUP('Apps') PUT on the imported BANK; grant the access that your other objects need, then revoke it with SET AUTHREC PROFILE('**') OBJTYPE(RQMNAME) GROUP('Apps') AUTHRMV(PUT)",
-            "the existing PROFILE('SYSTEM.BASE.TOPIC') gives GROUP('Apps') SUB on the imported NEWS; grant the access that your other objects need, then revoke it with SET AUTHREC PROFILE('SYSTEM.BASE.TOPIC') OBJTYPE(TOPIC) GROUP('Apps') AUTHRMV(SUB)",
-            "unlike in IBM MQ, PROFILE('PAY.**') does not give GROUP('pay') GET on PAY; if that access is needed, give it a record with PROFILE('PAY')",
-        ]
-    );
-    let remedies = warnings.iter().filter_map(|it| it.split_once(" it with "));
-    let mut earlier = vec![broad.as_str(), routes, topics];
-    earlier.extend(remedies.map(|it| it.1));
-    assert_eq!(import(&earlier, &script), warnings[3..]);
-    // A script without records expects nothing of them.
-    assert_eq!(import(&[&broad, routes, topics], &script[..5]), [""; 0]);
+        bench.must(&format!("DEF QL({queue})"));
+        assert_eq!(lost_access(bench.qm1(), &[]), lost);
+        assert_eq!(newly_withheld(&before, bench.qm1()), withheld);
+        assert_eq!(newly_withheld(bench.qm1(), bench.qm1()), [""; 0]);
+        bench.must(&grant(queue, allowed));
+        assert_eq!(lost_access(bench.qm1(), &[]), [""; 0]);
+        assert_eq!(newly_withheld(&before, bench.qm1()), [""; 0]);
+    }
 }
 
 #[test]

@@ -15,6 +15,7 @@ mod completing;
 mod displaying;
 mod exporting;
 mod importing;
+mod inherited_access;
 mod interim_access;
 mod kept;
 mod leftovers;

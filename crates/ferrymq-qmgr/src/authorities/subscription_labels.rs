@@ -9,7 +9,7 @@ pub(super) fn check_label(objects: &QueueManager, user: &User, label: &str) -> R
     let records = grants(objects, user, AuthorityObject::Queue, label);
     let is_granted = records
         .iter()
-        .filter(|record| !record.profile.as_str().contains(['*', '?']))
+        .filter(|record| !record.profile.is_generic())
         .flat_map(|record| record.authorities)
         .any(|authority| matches!(authority, Authority::Browse | Authority::Get));
     if is_granted {

@@ -461,12 +461,9 @@ impl Explanation<'_> {
             format!("PROFILE({}) ", quote(name))
         };
         // The new record hides the user's generic ones for this object, so it repeats what they grant.
-        let grants = ferrymq_authority::grants(&objects, &asker.user, *kind, name);
-        let own = grants
-            .iter()
-            .filter(|grant| matches!(grant.entity, ferrymq_objects::Entity::Principal(_)));
-        let own = own.map(|grant| grant.authorities.clone());
-        let all = &own.reduce(|one, other| &one & &other).unwrap_or_default() | &refusal.missing;
+        let user = ferrymq_objects::Entity::Principal(asker.user.name.clone());
+        let (_, own) = ferrymq_authority::entity_rights(&objects, &user, *kind, name);
+        let all = &own | &refusal.missing;
         let remedy = match refusal.user.as_str() {
             "" => format!("ALTER {} MCAUSER('guest')", self.channel()),
             user => format!(

@@ -10,11 +10,12 @@ use std::path::Path;
 use ferrymq_conversion::text_file::Syntax;
 use ferrymq_mqsc::{
     Change, FindingKind, Judgement, Rehearsal, ScriptCommand, Verdict, export_portable, findings,
-    propose, read_script, risks,
+    lost_access, propose, read_script, risks,
 };
 use serde::Serialize;
 
 use crate::cli::{ConfigCommand, PlanArgs};
+use crate::commands::sugar::permanent_queues;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry};
 use crate::output::plural;
@@ -40,7 +41,8 @@ pub(crate) async fn run(
             from,
             file,
             dry_run,
-        } => import::run(invocation, from, &file, dry_run).await,
+            keep_grants,
+        } => import::run(invocation, from, &file, dry_run, keep_grants).await,
     }
 }
 
@@ -204,7 +206,7 @@ struct CheckDocument {
 }
 
 async fn check(invocation: &mut Invocation, file: Option<&Path>) -> Result<(), Failure> {
-    let mut refused = Vec::new();
+    let (mut refused, mut dynamic) = (Vec::new(), Vec::new());
     let checked = match file {
         Some(path) => {
             let mut new = Rehearsal::new();
@@ -218,11 +220,20 @@ async fn check(invocation: &mut Invocation, file: Option<&Path>) -> Result<(), F
         }
         None => {
             let connected = invocation.connect(Retry::Yes).await?;
-            rehearsal(&connected).await?.0
+            let definitions = rehearsal(&connected).await?.0;
+            match permanent_queues(&connected.client, &connected.queue_manager()).await {
+                Ok(names) => dynamic = names,
+                Err(why) => invocation.output.remark(&format!(
+                    "warning: dynamic queues are not checked: {}",
+                    why.sentence()
+                )),
+            }
+            definitions
         }
     };
     let found = findings(checked.queue_manager());
-    let warnings = risks(checked.queue_manager());
+    let mut warnings = risks(checked.queue_manager());
+    warnings.extend(lost_access(checked.queue_manager(), &dynamic));
     let failed = !refused.is_empty();
     let output = &mut invocation.output;
     if output.is_text() {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ferrymq_client::admin_wire::{DisplayedObject, RunMqscResponse};
-use ferrymq_client::{CallError, ClientError};
+use ferrymq_client::{CallError, Client, ClientError};
 use ferrymq_mqsc::Command;
 use ferrymq_types::ReasonCode;
 use serde::Serialize;
@@ -59,6 +59,17 @@ pub(super) async fn queue_manager_name(connected: &Connected) -> Result<String, 
         .unwrap_or_default())
 }
 
+/// The names of the permanent dynamic queues, which no export has.
+pub(super) async fn permanent_queues(
+    client: &Client,
+    queue_manager: &str,
+) -> Result<Vec<String>, Failure> {
+    let mqsc = "DISPLAY QLOCAL(*) WHERE(DEFTYPE EQ PERMDYN)";
+    let answer = client.admin().run_mqsc(queue_manager, mqsc).await?;
+    let found = checked(answer, "*", ReasonCode::UNKNOWN_OBJECT_NAME.get())?.objects;
+    Ok(found.iter().map(|it| value(it, "QUEUE")).collect())
+}
+
 /// Displays every object of a kind with all its attributes.
 pub(super) fn all(noun: &'static str) -> Command {
     Command::new("DISPLAY", noun, "*").flag("ALL")
@@ -73,6 +84,14 @@ async fn run(
 ) -> Result<RunMqscResponse, Failure> {
     let admin = connected.client.admin();
     let answer = admin.run_mqsc(&connected.queue_manager(), mqsc).await?;
+    checked(answer, object, tolerated)
+}
+
+fn checked(
+    answer: RunMqscResponse,
+    object: &str,
+    tolerated: u32,
+) -> Result<RunMqscResponse, Failure> {
     if succeeded(&answer) || answer.reason == tolerated {
         return Ok(answer);
     }

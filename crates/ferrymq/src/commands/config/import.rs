@@ -9,7 +9,7 @@ use std::path::Path;
 use ferrymq_conversion::text_file::Syntax;
 use ferrymq_mqsc::{
     Judgement, Product, Rehearsal, Restrictions, RunOrder, Statement, Translated, Verdict,
-    import_warnings, newly_exposed, read_script, translate,
+    inherited_access, newly_exposed, newly_withheld, read_script, translate,
 };
 use ferrymq_objects::AuthorityChange;
 use serde::Serialize;
@@ -66,9 +66,14 @@ pub(super) async fn run(
     from: Origin,
     file: &Path,
     dry_run: bool,
+    keep_grants: bool,
 ) -> Result<(), Failure> {
     let syntax = match from {
         Origin::Ibm => Syntax::Script,
+        Origin::Activemq | Origin::Artemis if keep_grants => {
+            let why = "--keep-grants needs --from ibm: no other import sets authority records";
+            return Err(Failure::Usage(why.to_owned()));
+        }
         Origin::Activemq | Origin::Artemis => Syntax::Xml,
     };
     let text = read_text(file, syntax)?;
@@ -114,6 +119,8 @@ pub(super) async fn run(
     );
     let mut execution = None;
     if let Some(target) = target {
+        let inherited = inherited_access(definitions.queue_manager(), statements.iter().flatten());
+        check_inherited(invocation, &inherited, keep_grants)?;
         // An export lacks the name, which tells local routes from remote ones.
         let mut objects = original.queue_manager().clone();
         if let Ok(name) = Box::pin(queue_manager_name(&target.0)).await?.parse() {
@@ -172,7 +179,7 @@ pub(super) async fn run(
     let (before, after) = (original.queue_manager(), definitions.queue_manager());
     let mut warnings = newly_exposed(before, after);
     if cancellation.is_none() {
-        warnings.extend(import_warnings(before, after));
+        warnings.extend(newly_withheld(before, after));
     }
     for warning in warnings {
         invocation.output.remark(&format!("warning: {warning}"));
@@ -183,6 +190,24 @@ pub(super) async fn run(
     printed?;
     let lines = RunOrder::as_written(positions, lines);
     finish(invocation, lines, dry_run, cancellation.is_some())
+}
+
+/// Refuses an import whose objects would be open to more users than its own records allow.
+fn check_inherited(
+    invocation: &Invocation,
+    inherited: &[String],
+    keep_grants: bool,
+) -> Result<(), Failure> {
+    let label = if keep_grants { "warning: " } else { "" };
+    for record in inherited {
+        invocation.output.remark(&format!("{label}{record}"));
+    }
+    if inherited.is_empty() || keep_grants {
+        return Ok(());
+    }
+    Err(Failure::System(
+        "nothing is imported, because existing authority records would give more access than the script does. Give the objects in use their own records, then revoke the wide grants, also in files such as objects.mqsc; or accept them with --keep-grants".to_owned(),
+    ))
 }
 
 fn print(invocation: &mut Invocation, line: &mut LineDocument) -> Result<(), Failure> {

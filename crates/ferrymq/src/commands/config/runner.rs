@@ -30,9 +30,7 @@ enum Group {
 impl Group {
     fn of(statement: &Statement) -> Self {
         match statement {
-            Statement::ChangeAuthorities { profile, .. }
-                if !profile.as_str().contains(['*', '?']) =>
-            {
+            Statement::ChangeAuthorities { profile, .. } if !profile.is_generic() => {
                 Self::ExactAuthorities
             }
             Statement::ChangeAuthorities { .. } | Statement::SetChannelRule { .. } => {
