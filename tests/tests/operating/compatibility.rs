@@ -247,6 +247,31 @@ fn an_upgrade_is_confirmed_only_by_an_operator_and_with_every_node() {
 }
 
 #[test]
+fn regression_an_upgrade_that_closes_queues_names_them_and_waits_for_their_records() {
+    let script = r#"
+        eventually 'ferrymq cluster health --skip-channels'
+        app() { ferrymq "$@" -m QM2 --channel APP.SVRCONN --cert certs/app.crt --key certs/app.key; }
+        ferrymq mqsc -m QM2 -e 'DEFINE QLOCAL(DLQ)'
+        ferrymq put -m QM2 DLQ waiting
+        app get DLQ && exit 1
+        eventually 'ferrymq cluster health --skip-channels 2>&1 | grep "QM2: .* on DLQ from GROUP"'
+        ferrymq cluster upgrade --confirm 2>said && exit 1
+        grep 'was not confirmed' said
+        ferrymq cluster upgrade -o json | jq -e '.awaits_confirmation and (.lost_access | length) == 2'
+        grep -oP "SET AUTHREC .*'Applications'\) AUTHADD\(.*?\)" said | ferrymq mqsc -m QM2
+        app get DLQ | grep waiting
+        ferrymq cluster upgrade --confirm && exit 1
+        ferrymq mqsc -m QM2 -e "SET AUTHREC PROFILE(DLQ) OBJTYPE(QUEUE) PRINCIPAL('ferrymq-mca') AUTHADD(NONE)"
+        ferrymq cluster upgrade --confirm
+        "#;
+    run_on_cluster(
+        &format!("{LAST_RELEASE}/cluster.tar.xz"),
+        "--replicas 3",
+        script,
+    );
+}
+
+#[test]
 fn a_replicated_cluster_of_the_second_release_opens_whole() {
     check_replicated_cluster(SECOND_RELEASE);
 }

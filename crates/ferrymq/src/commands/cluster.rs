@@ -2,6 +2,7 @@
 
 pub(super) mod health;
 mod log_level;
+mod lost_access;
 mod placement;
 mod recover;
 mod repair;

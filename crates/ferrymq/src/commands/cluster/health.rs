@@ -21,7 +21,7 @@ use crate::output::plural;
 const CATCH_UP_WAIT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a queue manager may take to report its transmission queues, and how many are asked at once.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 const CALLS_MAX: usize = 64;
 
 #[derive(Debug, Serialize)]
@@ -73,7 +73,10 @@ async fn settled_members(client: &Client) -> Result<(ListMembersResponse, u64), 
 }
 
 /// The queue managers whose node answers.
-fn reachable_queue_managers(members: &[Member], replicas: &[ReplicaSet]) -> BTreeSet<String> {
+pub(super) fn reachable_queue_managers(
+    members: &[Member],
+    replicas: &[ReplicaSet],
+) -> BTreeSet<String> {
     let up = members.iter().filter(|m| m.role != "unreachable");
     let mut names: BTreeSet<_> = up.clone().flat_map(|m| m.queue_managers.clone()).collect();
     for set in replicas {
@@ -212,7 +215,7 @@ pub(super) async fn run(invocation: &mut Invocation, skip_channels: bool) -> Res
     let summary = health.summary(voters.filter(|m| m.role != "unreachable").count());
     invocation.output.answer(&summary, &health)?;
     if health.healthy {
-        if let Some(text) = super::upgrade::reminder(&connected.client).await {
+        for text in super::upgrade::reminders(&connected.client).await {
             invocation.output.remark(&text);
         }
         Ok(())

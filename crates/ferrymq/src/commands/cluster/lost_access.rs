@@ -1,0 +1,76 @@
+//! Asks all queue managers for the access that an upgrade has taken from their users.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ferrymq_client::Client;
+use ferrymq_mqsc::lost_access;
+use futures::{StreamExt as _, stream};
+
+use super::health::reachable_queue_managers;
+use crate::commands::config::parse_export;
+use crate::commands::sugar::permanent_queues;
+use crate::failure::Failure;
+
+/// The exports that are in memory at once.
+const CALLS_MAX: usize = 4;
+
+#[derive(Default)]
+pub(super) struct LostAccess {
+    /// One for each object and user or group, with its queue managers and its remedies.
+    sentences: Vec<String>,
+    unchecked: Vec<String>,
+}
+
+impl LostAccess {
+    pub(super) async fn find(client: &Client) -> Result<Self, Failure> {
+        let members = client.admin().members().await?.members;
+        let replicas = client.replication().list("").await?;
+        let reachable = reachable_queue_managers(&members, &replicas);
+        let mut all = BTreeSet::from_iter(members.into_iter().flat_map(|it| it.queue_managers));
+        all.extend(replicas.into_iter().map(|it| it.queue_manager));
+        let answer_of = async |name: String| {
+            let answer = if reachable.contains(&name) {
+                let answer = ask(client, &name).await;
+                answer.map_err(|why| why.sentence())
+            } else {
+                Err("it is not running".to_owned())
+            };
+            (name, answer)
+        };
+        let answers = stream::iter(all).map(answer_of).buffered(CALLS_MAX);
+        let (mut found, mut unchecked) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
+        for (name, answer) in answers.collect::<Vec<_>>().await {
+            match answer {
+                Ok(losses) => {
+                    for loss in losses {
+                        found.entry(loss).or_default().push(name.clone());
+                    }
+                }
+                Err(why) => unchecked.push(format!(
+                    "the access to the objects of {name} is not checked: {why}; run `ferrymq config check -m {name}` later"
+                )),
+            }
+        }
+        let sentence =
+            |(loss, names): (String, Vec<String>)| format!("{}: {loss}", names.join(", "));
+        Ok(Self {
+            sentences: found.into_iter().map(sentence).collect(),
+            unchecked,
+        })
+    }
+
+    pub(super) fn sentences(&self) -> &[String] {
+        &self.sentences
+    }
+
+    pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
+        let all = self.sentences.iter().chain(&self.unchecked);
+        all.map(|it| format!("warning: {it}"))
+    }
+}
+
+async fn ask(client: &Client, queue_manager: &str) -> Result<Vec<String>, Failure> {
+    let (lines, _) = client.admin().export_definitions(queue_manager).await?;
+    let dynamic = permanent_queues(client, queue_manager).await?;
+    Ok(lost_access(parse_export(&lines)?.queue_manager(), &dynamic))
+}
