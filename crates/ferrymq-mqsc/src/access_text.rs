@@ -3,11 +3,12 @@
 use ferrymq_objects::{Authority, AuthorityProfile, Entity, quote};
 
 /// The authorities that reach messages.
-const ACCESS: [Authority; 5] = [
+const ACCESS: [Authority; 6] = [
     Authority::Browse,
     Authority::Get,
     Authority::Publish,
     Authority::Put,
+    Authority::Resume,
     Authority::Subscribe,
 ];
 
@@ -15,8 +16,12 @@ const ACCESS: [Authority; 5] = [
 pub(crate) fn access_words<'a>(
     authorities: impl IntoIterator<Item = &'a Authority>,
 ) -> Option<String> {
-    let access = authorities.into_iter().filter(|it| ACCESS.contains(it));
-    let words = Vec::from_iter(access.map(|it| it.type_word()));
+    words(authorities.into_iter().filter(|it| ACCESS.contains(it)))
+}
+
+/// All of `authorities`, if any.
+pub(crate) fn words<'a>(authorities: impl IntoIterator<Item = &'a Authority>) -> Option<String> {
+    let words = Vec::from_iter(authorities.into_iter().map(|it| it.type_word()));
     (!words.is_empty()).then(|| words.join(","))
 }
 

@@ -8,7 +8,7 @@ use ferrymq_objects::{
 };
 use ferrymq_types::QueueName;
 
-use crate::access_text::{access_words, describe, set_record};
+use crate::access_text::{access_words, describe, set_record, words};
 use crate::exposure::abridged;
 use crate::routes::leads_to_queue_manager;
 
@@ -24,14 +24,15 @@ struct ShortMatch<'a> {
 
 impl ShortMatch<'_> {
     fn restriction(&self) -> Option<String> {
-        let lost = access_words(self.wider.difference(self.own))?;
+        let lost = words(self.wider.difference(self.own))?;
+        let kept = words(self.wider.intersection(self.own));
         let (profile, name) = (quote(self.profile.as_str()), &self.name);
+        let command = set_record(self.profile, name, self.entity);
         Some(format!(
-            "unlike in earlier releases, PROFILE({profile}) takes {lost} on {name} from {}; restore that with {} {}, or keep it closed with {} instead",
+            "unlike in earlier releases, PROFILE({profile}) takes {lost} on {name} from {}; accept that with {command} AUTHADD({}), or restore the access with {command} AUTHADD({})",
             describe(self.entity),
-            set_record(self.profile, name, self.entity),
-            adding(self.wider.iter()),
-            adding(self.wider.intersection(self.own)),
+            kept.as_deref().unwrap_or("NONE"),
+            words(&self.wider)?,
         ))
     }
 
@@ -47,15 +48,7 @@ impl ShortMatch<'_> {
     }
 }
 
-fn adding<'a>(authorities: impl Iterator<Item = &'a Authority>) -> String {
-    let words = Vec::from_iter(authorities.map(|it| it.type_word()));
-    if words.is_empty() {
-        return "AUTHADD(NONE)".to_owned();
-    }
-    format!("AUTHADD({})", words.join(","))
-}
-
-/// The access to messages that release 0.2.0 gave and this one refuses, with both remedies. The definitions lack the `dynamic` queues.
+/// The authorities that release 0.2.0 gave and this one refuses, with both remedies. The definitions lack the `dynamic` queues.
 #[must_use]
 pub fn lost_access(objects: &QueueManager, dynamic: &[String]) -> Vec<String> {
     let all = short_matches(objects, dynamic).into_iter();

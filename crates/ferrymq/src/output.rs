@@ -133,6 +133,17 @@ impl Output {
         }
     }
 
+    /// A failure with several causes: a line for each, also with `-q`, or in JSON all in the message.
+    pub(crate) fn refusal(&self, causes: &[String], conclusion: &str) -> Failure {
+        if !self.is_text() {
+            return Failure::System(format!("{conclusion}. {}", causes.join(". ")));
+        }
+        for cause in causes {
+            to_stderr(&format!("ferrymq: {}", printable(cause)));
+        }
+        Failure::System(conclusion.to_owned())
+    }
+
     /// Why the command failed.
     pub(crate) fn failure(&self, action: &str, failure: &Failure) {
         if failure.is_silent() {

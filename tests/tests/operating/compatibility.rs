@@ -255,10 +255,10 @@ fn regression_an_upgrade_that_closes_queues_names_them_and_waits_for_their_recor
         ferrymq put -m QM2 DLQ waiting
         app get DLQ && exit 1
         eventually 'ferrymq cluster health --skip-channels 2>&1 | grep "QM2: .* on DLQ from GROUP"'
-        ferrymq cluster upgrade --confirm 2>said && exit 1
+        ferrymq cluster upgrade -q --confirm 2>said && exit 1
         grep 'was not confirmed' said
         ferrymq cluster upgrade -o json | jq -e '.awaits_confirmation and (.lost_access | length) == 2'
-        grep -oP "SET AUTHREC .*'Applications'\) AUTHADD\(.*?\)" said | ferrymq mqsc -m QM2
+        grep -oP "restore the access with \K.*'Applications'.*" said | ferrymq mqsc -m QM2
         app get DLQ | grep waiting
         ferrymq cluster upgrade --confirm && exit 1
         ferrymq mqsc -m QM2 -e "SET AUTHREC PROFILE(DLQ) OBJTYPE(QUEUE) PRINCIPAL('ferrymq-mca') AUTHADD(NONE)"

@@ -191,18 +191,20 @@ fn the_warning_for_an_object_that_refuses_callers_begins_with_that() {
 
 #[test]
 fn a_profile_that_covers_a_name_without_a_qualifier_is_reported_until_that_has_a_record() {
-    // The last two: what remains if the loss is accepted, and whether PUT is withheld.
-    for (profile, allowed, queue, remaining, is_withheld) in [
-        ("PAY.**", "NONE", "PAY", Some("NONE"), false),
-        ("**.PAY", "PUT,INQ", "PAY", Some("INQ"), true),
-        ("A.**.P*", "GET,PUT", "A.PAY", None, true),
-        ("**.A.**", "NONE", "A.PAY", Some("NONE"), false),
-        ("PAY.**", "GET", "PAY", None, false),
+    // The last two: what is lost and what remains, and whether PUT is withheld.
+    for (profile, allowed, queue, loss, is_withheld) in [
+        ("PAY.**", "NONE", "PAY", Some(("GET,INQ", "NONE")), false),
+        ("**.PAY", "PUT,INQ", "PAY", Some(("GET", "INQ")), true),
+        ("A.**.P*", "GET,INQ,PUT", "A.PAY", None, true),
+        ("**.A.**", "NONE", "A.PAY", Some(("GET,INQ", "NONE")), false),
+        ("PAY.**", "GET", "PAY", Some(("INQ", "GET")), false),
+        ("PAY.**", "GET,INQ", "PAY", None, false),
         ("PAY.**", "NONE", "PAYROLL", None, false),
         ("PAY**", "NONE", "PAY", None, false),
     ] {
-        let lost = Vec::from_iter(remaining.map(|it| format!(
-            "unlike in earlier releases, PROFILE('{profile}') takes GET on {queue} from GROUP('Apps'); restore that with {}, or keep it closed with AUTHADD({it}) instead",
+        let lost = Vec::from_iter(loss.map(|(lost, remaining)| format!(
+            "unlike in earlier releases, PROFILE('{profile}') takes {lost} on {queue} from GROUP('Apps'); accept that with {}, or restore the access with {}",
+            grant(queue, remaining),
             grant(queue, "GET,INQ")
         )));
         let withheld = Vec::from_iter(is_withheld.then(|| format!(

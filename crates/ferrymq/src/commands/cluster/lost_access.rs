@@ -1,10 +1,13 @@
 //! Asks all queue managers for the access that an upgrade has taken from their users.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use ferrymq_client::Client;
 use ferrymq_mqsc::lost_access;
+use ferrymq_objects::Command;
 use futures::{StreamExt as _, stream};
+use tokio::time::timeout;
 
 use super::health::reachable_queue_managers;
 use crate::commands::config::parse_export;
@@ -14,6 +17,11 @@ use crate::failure::Failure;
 /// The exports that are in memory at once.
 const CALLS_MAX: usize = 4;
 
+const _: () = assert!(
+    Command::VERSION == Command::VERSION_OF_PLANS,
+    "only an upgrade from a version before that of plans loses this access"
+);
+
 #[derive(Default)]
 pub(super) struct LostAccess {
     /// One for each object and user or group, with its queue managers and its remedies.
@@ -22,7 +30,8 @@ pub(super) struct LostAccess {
 }
 
 impl LostAccess {
-    pub(super) async fn find(client: &Client) -> Result<Self, Failure> {
+    /// `limit` is for each queue manager.
+    pub(super) async fn find(client: &Client, limit: Duration) -> Result<Self, Failure> {
         let members = client.admin().members().await?.members;
         let replicas = client.replication().list("").await?;
         let reachable = reachable_queue_managers(&members, &replicas);
@@ -30,7 +39,8 @@ impl LostAccess {
         all.extend(replicas.into_iter().map(|it| it.queue_manager));
         let answer_of = async |name: String| {
             let answer = if reachable.contains(&name) {
-                let answer = ask(client, &name).await;
+                let answer = timeout(limit, ask(client, &name)).await;
+                let answer = answer.unwrap_or(Err(Failure::TimedOut(limit)));
                 answer.map_err(|why| why.sentence())
             } else {
                 Err("it is not running".to_owned())
@@ -63,9 +73,9 @@ impl LostAccess {
         &self.sentences
     }
 
-    pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
-        let all = self.sentences.iter().chain(&self.unchecked);
-        all.map(|it| format!("warning: {it}"))
+    /// One for each queue manager that has not answered.
+    pub(super) fn unchecked(&self) -> &[String] {
+        &self.unchecked
     }
 }
 

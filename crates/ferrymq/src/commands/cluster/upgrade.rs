@@ -1,15 +1,19 @@
 //! `ferrymq cluster upgrade`.
 
+use std::time::Duration;
+
 use ferrymq_client::{Client, UpgradeState};
 use serde_json::json;
-use tokio::time::timeout;
 
 use super::health::ANSWER_TIMEOUT;
 use super::lost_access::LostAccess;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
 
-const UNDECIDED: &str = "users have lost access to objects that need an exact authority record, which `ferrymq cluster upgrade` prints";
+const UNDECIDED: &str = "the objects that it has closed need exact authority records";
+
+/// How long a queue manager may take to export its definitions.
+const EXPORT_TIMEOUT: Duration = Duration::from_secs(20);
 
 pub(super) async fn run(invocation: &mut Invocation, confirm: bool) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::Yes).await?;
@@ -22,16 +26,16 @@ pub(super) async fn run(invocation: &mut Invocation, confirm: bool) -> Result<()
     };
     let mut lost = LostAccess::default();
     if state.awaits_confirmation {
-        lost = LostAccess::find(&connected.client).await?;
+        lost = LostAccess::find(&connected.client, EXPORT_TIMEOUT).await?;
     }
-    for warning in lost.warnings() {
-        invocation.output.remark(&warning);
+    let output = &mut invocation.output;
+    for sentence in lost.unchecked() {
+        output.remark(&format!("warning: {sentence}"));
     }
     if confirm {
         if !lost.sentences().is_empty() {
-            return Err(Failure::System(format!(
-                "the upgrade was not confirmed: {UNDECIDED}"
-            )));
+            let conclusion = format!("the upgrade was not confirmed: {UNDECIDED}");
+            return Err(output.refusal(lost.sentences(), &conclusion));
         }
         admin.confirm_upgrade().await?;
         (state.awaits_confirmation, state.obstacles) = (false, Vec::new());
@@ -39,21 +43,26 @@ pub(super) async fn run(invocation: &mut Invocation, confirm: bool) -> Result<()
     add_obstacle(&mut state, &lost);
     let document = json!({
         "release": state.release, "awaits_confirmation": state.awaits_confirmation, "obstacles": state.obstacles,
-        "lost_access": lost.sentences(),
+        "lost_access": lost.sentences(), "unchecked": lost.unchecked(),
     });
-    invocation.output.answer(&describe(&state), &document)
+    if output.is_text() {
+        output.lines(lost.sentences())?;
+    }
+    output.answer(&describe(&state), &document)
 }
 
-/// What `cluster health` adds. It reports problems itself, so a failed or slow call adds nothing.
+/// What `cluster health` adds. It reports problems itself, so a failed call adds nothing.
 pub(super) async fn reminders(client: &Client) -> Vec<String> {
     let state = client.admin().upgrade_state().await.ok().flatten();
     let Some(mut state) = state.filter(|it| it.awaits_confirmation) else {
         return Vec::new();
     };
-    let found = timeout(ANSWER_TIMEOUT, LostAccess::find(client)).await;
-    let lost = found.ok().and_then(Result::ok).unwrap_or_default();
+    let found = LostAccess::find(client, ANSWER_TIMEOUT).await;
+    let lost = found.unwrap_or_default();
     add_obstacle(&mut state, &lost);
-    lost.warnings().chain([describe(&state)]).collect()
+    let warnings = lost.sentences().iter().chain(lost.unchecked());
+    let warnings = warnings.map(|it| format!("warning: {it}"));
+    warnings.chain([describe(&state)]).collect()
 }
 
 fn add_obstacle(state: &mut UpgradeState, lost: &LostAccess) {
