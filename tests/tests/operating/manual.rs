@@ -117,6 +117,11 @@ fn the_runbook_and_the_cluster_examples_work_as_printed() {
 }
 
 #[test]
+fn regression_the_import_guide_closes_imported_queues_and_keeps_replies_working() {
+    run_scenario("import");
+}
+
+#[test]
 fn the_membership_and_backup_procedures_work_as_printed() {
     run_scenario("nodes");
 }

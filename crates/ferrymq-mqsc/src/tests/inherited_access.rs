@@ -31,7 +31,7 @@ fn import(earlier: &[String], script: &[String]) -> (QueueManager, Vec<String>) 
 
 fn remedies(sentences: &[String]) -> impl Iterator<Item = String> {
     let all = sentences.iter();
-    all.map(|it| it.split_once("; revoke that with ").unwrap().1.to_owned())
+    all.map(|it| it.split_once(" that with ").unwrap().1.to_owned())
 }
 
 #[test]
@@ -39,8 +39,10 @@ fn regression_an_import_names_the_earlier_records_that_open_its_objects() {
     let mut earlier = vec![
         grant("**", "QUEUE", "Apps", "GET,INQ"),
         grant("**", "RQMNAME", "Apps", "PUT"),
-        grant("SYSTEM.BASE.TOPIC", "TOPIC", "Apps", "SUB"),
+        grant("SYSTEM.BASE.TOPIC", "TOPIC", "Apps", "SUB,RESUME"),
         grant("SHARED", "QUEUE", "Apps", "GET"),
+        grant("AMQ.**", "QUEUE", "Apps", "PUT"),
+        grant("SYSTEM.DEFAULT.MODEL.QUEUE", "QUEUE", "Apps", "GET"),
     ];
     let mut script = Vec::from(
         [
@@ -48,20 +50,21 @@ fn regression_an_import_names_the_earlier_records_that_open_its_objects() {
             "DEF QL(HR.A)",
             "DEF QL(HR.B)",
             "DEF QL(SHARED)",
+            "DEF QM(SYSTEM.DEFAULT.MODEL.QUEUE) REPLACE",
             "DEF TOPIC(NEWS) TOPICSTR('news')",
         ]
         .map(str::to_owned),
     );
-    // A script without records expects nothing of them.
-    assert_eq!(import(&earlier, &script).1, [""; 0]);
     script.push(grant("BANK", "QUEUE", "Apps", "NONE"));
+    script.push(grant("AMQ.*", "QUEUE", "hr", "GET,PUT"));
     let found = import(&earlier, &script).1;
     assert_eq!(
         found,
         [
-            "the existing PROFILE('**') gives GROUP('Apps') GET on the script's HR.A and 1 more; revoke that with SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) GROUP('Apps') AUTHRMV(GET)",
+            "the existing PROFILE('**') gives GROUP('Apps') GET on the script's HR.A and 1 more of its names; revoke that with SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) GROUP('Apps') AUTHRMV(GET)",
+            "the existing PROFILE('SHARED') gives GROUP('Apps') GET on the script's SHARED; revoke that with SET AUTHREC PROFILE('SHARED') OBJTYPE(QUEUE) GROUP('Apps') AUTHRMV(GET)",
             "the existing PROFILE('**') gives GROUP('Apps') PUT on the script's BANK; revoke that with SET AUTHREC PROFILE('**') OBJTYPE(RQMNAME) GROUP('Apps') AUTHRMV(PUT)",
-            "the existing PROFILE('SYSTEM.BASE.TOPIC') gives GROUP('Apps') SUB on the script's NEWS; revoke that with SET AUTHREC PROFILE('SYSTEM.BASE.TOPIC') OBJTYPE(TOPIC) GROUP('Apps') AUTHRMV(SUB)",
+            "the existing PROFILE('SYSTEM.BASE.TOPIC') gives GROUP('Apps') RESUME,SUB on the script's NEWS; revoke that with SET AUTHREC PROFILE('SYSTEM.BASE.TOPIC') OBJTYPE(TOPIC) GROUP('Apps') AUTHRMV(RESUME,SUB)",
         ]
     );
     // An export has these records itself.
@@ -85,6 +88,44 @@ fn regression_records_without_their_objects_are_checked_too() {
     }
 }
 
+#[test]
+fn a_further_grant_on_a_queue_is_accepted() {
+    let earlier = ["DEF QL(HR)".to_owned(), grant("HR", "QUEUE", "Apps", "GET")];
+    assert_eq!(
+        import(&earlier, &[grant("HR", "QUEUE", "hr", "GET")]).1,
+        [""; 0]
+    );
+}
+
+#[test]
+fn regression_a_subscription_below_an_open_topic_is_reported() {
+    let earlier = [
+        "DEF TOPIC(HR) TOPICSTR('hr')".to_owned(),
+        grant("HR", "TOPIC", "Apps", "RESUME"),
+    ];
+    for (topic, count) in [
+        ("TOPICSTR('hr/pay/#') TOPICOBJ(' ')", 1),
+        ("TOPICOBJ(HR) TOPICSTR('pay')", 1),
+        ("TOPICSTR('news')", 0),
+    ] {
+        let script = [format!("DEF SUB(S) {topic} DESTCLAS(MANAGED)")];
+        assert_eq!(import(&earlier, &script).1.len(), count, "{topic}");
+    }
+}
+
+#[test]
+fn regression_records_that_would_not_be_enforced_are_reported() {
+    let mut earlier = vec!["ALTER QMGR AUTHREC(DISABLED)".to_owned()];
+    let script = [grant("HR", "QUEUE", "hr", "GET")];
+    let found = import(&earlier, &script).1;
+    assert_eq!(found.len(), 1);
+    // An export says so itself.
+    let export = [&script, &earlier[..]].concat();
+    assert_eq!(import(&earlier, &export).1, [""; 0]);
+    earlier.extend(remedies(&found));
+    assert_eq!(import(&earlier, &script).1, [""; 0]);
+}
+
 const QUEUES: [&str; 4] = ["HR", "HR.A", "HR.A.B", "hr.pay-slips"];
 const PATTERNS: [&str; 7] = ["**", "HR.**", "HR.*", "HR.?", "**.B", "H*", "hr.*"];
 const GROUPS: [&str; 2] = ["Apps", "hr"];
@@ -103,7 +144,7 @@ fn records(
     };
     let one = prop_oneof![
         2 => record(queues, "QUEUE", ["NONE", "GET", "PUT", "GET,PUT"]),
-        1 => record(topics, "TOPIC", ["NONE", "PUB", "SUB", "PUB,SUB"]),
+        1 => record(topics, "TOPIC", ["NONE", "PUB", "SUB,RESUME", "PUB,SUB"]),
     ];
     vec(one, 1..5)
 }
@@ -135,7 +176,7 @@ proptest! {
     /// The reference is the same script on a queue manager without records.
     #[test]
     fn an_accepted_import_allows_no_more_than_on_an_empty_queue_manager(
-        earlier in records(PATTERNS.to_vec(), vec!["SYSTEM.BASE.TOPIC", "UPPER", "**", "PA*"]),
+        earlier in records([&PATTERNS[..], &QUEUES].concat(), vec!["SYSTEM.BASE.TOPIC", "UPPER", "PAY", "**", "PA*"]),
         own in records([&PATTERNS[..], &QUEUES].concat(), vec!["SYSTEM.BASE.TOPIC", "UPPER", "PAY", "P*"]),
     ) {
         let upper = "DEF TOPIC(UPPER) TOPICSTR('hr')".to_owned();

@@ -112,23 +112,3 @@ mqsc 'DEFINE QLOCAL(ORDERS) BOTHRESH(1)'
 fail 1 broken ORDERS
 eventually 'depth DLQ.ORDERS 1'
 application_reads cluster ORDERS
-
-# import QUEUE: an IBM MQ script that opens its queue and topic to the group hr alone.
-import() {
-    printf '%s\n' "DEFINE QLOCAL($1)" "DEFINE TOPIC($1) TOPICSTR('$1')" \
-        "SET AUTHREC PROFILE($1) OBJTYPE(QUEUE) GROUP('hr') AUTHADD(GET,PUT)" >hr.mqsc
-    ferrymq config import --from ibm hr.mqsc "${@:2}" >~/out 2>&1
-}
-inherited() { echo "the existing PROFILE('**') gives GROUP('Applications') BROWSE,GET,PUT on the script's $1"; }
-import HR.OPEN --keep-grants
-printed "warning: $(inherited HR.OPEN)"
-ferrymq config export >before
-import HR.CLOSED && exit 1
-printed "$(inherited HR.CLOSED)"
-printed "PRINCIPAL('ferrymq-mca') AUTHRMV(PUT)"
-ferrymq config export | diff before -
-doc definitions/from-ibm-mq.2
-import HR.CLOSED
-[[ $(<~/out) != *warning* ]]
-application_reads cluster ORDERS
-ferrymq config import --from ibm "$REPOSITORY/tests/fixtures/ibm/default-objects.mqsc" -o json | jq -e '.cancelled == false'

@@ -11,7 +11,7 @@ use ferrymq_mqsc::{
     Judgement, Product, Rehearsal, Restrictions, RunOrder, Statement, Translated, Verdict,
     inherited_access, newly_exposed, newly_withheld, read_script, translate,
 };
-use ferrymq_objects::AuthorityChange;
+use ferrymq_objects::{AuthorityChange, QueueManager};
 use serde::Serialize;
 
 use super::{LineDocument, read_text, rehearsal};
@@ -19,10 +19,13 @@ use crate::cli::Origin;
 use crate::commands::sugar::queue_manager_name;
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
+use crate::output::Output;
 use execution::Execution;
 use restrictions::Forecast;
 
 const UNFINISHED: &str = "the file may be partly imported; check which commands have run, and run the rest, including any MOVE and START";
+
+const INHERITED: &str = "nothing is imported, because users would have more access than the script gives them. Accept that with --keep-grants, or revoke it, also in objects.mqsc. First give the queues, routes and reply queues in use their own records, as in definitions.md; otherwise calls are refused and channels dead-letter messages (2035)";
 
 #[derive(Debug, Serialize)]
 struct ImportDocument {
@@ -119,8 +122,10 @@ pub(super) async fn run(
     );
     let mut execution = None;
     if let Some(target) = target {
-        let inherited = inherited_access(definitions.queue_manager(), statements.iter().flatten());
-        check_inherited(invocation, &inherited, keep_grants)?;
+        if matches!(from, Origin::Ibm) {
+            let after = definitions.queue_manager();
+            check_inherited(&invocation.output, after, &statements, keep_grants)?;
+        }
         // An export lacks the name, which tells local routes from remote ones.
         let mut objects = original.queue_manager().clone();
         if let Ok(name) = Box::pin(queue_manager_name(&target.0)).await?.parse() {
@@ -194,20 +199,28 @@ pub(super) async fn run(
 
 /// Refuses an import whose objects would be open to more users than its own records allow.
 fn check_inherited(
-    invocation: &Invocation,
-    inherited: &[String],
+    output: &Output,
+    after: &QueueManager,
+    statements: &[Option<Statement>],
     keep_grants: bool,
 ) -> Result<(), Failure> {
-    let label = if keep_grants { "warning: " } else { "" };
-    for record in inherited {
-        invocation.output.remark(&format!("{label}{record}"));
-    }
-    if inherited.is_empty() || keep_grants {
+    let inherited = inherited_access(after, statements.iter().flatten());
+    let has_records = statements.iter().flatten().any(|it| {
+        matches!(it, Statement::ChangeAuthorities { change, .. } if *change != AuthorityChange::Delete)
+    });
+    if inherited.is_empty() {
         return Ok(());
     }
-    Err(Failure::System(
-        "nothing is imported, because existing authority records would give more access than the script does. Give the objects in use their own records, then revoke the wide grants, also in files such as objects.mqsc; or accept them with --keep-grants".to_owned(),
-    ))
+    if !has_records {
+        output.remark("warning: the script sets no authority records, so the existing ones open its objects; `dmpmqcfg -a` includes those of IBM MQ");
+    } else if keep_grants {
+        for sentence in &inherited {
+            output.remark(&format!("warning: {sentence}"));
+        }
+    } else {
+        return Err(output.refusal(&inherited, INHERITED));
+    }
+    Ok(())
 }
 
 fn print(invocation: &mut Invocation, line: &mut LineDocument) -> Result<(), Failure> {
