@@ -164,6 +164,19 @@ fn add_policy_targets(objects: &QueueManager, name: &str, found: &mut Purposes) 
     }
 }
 
+/// The queues that redelivery policies create when they are first needed.
+pub(crate) fn policy_targets(objects: &QueueManager) -> impl Iterator<Item = String> {
+    let mut found = Purposes::new();
+    for name in objects.queues.keys() {
+        add_policy_targets(objects, name.as_str(), &mut found);
+    }
+    // A policy may match only dynamic queues or subscriptions.
+    let policies = objects.redelivery.values();
+    let shared = policies.flat_map(|it| it.dead_letter_name.iter().chain(&it.expiry_name));
+    let found = found.into_keys().map(|it| it.to_string());
+    found.chain(shared.flatten().map(ToString::to_string))
+}
+
 fn is_queue_pattern(profile: &AuthorityProfile) -> bool {
     profile.object() == AuthorityObject::Queue && profile.is_generic()
 }

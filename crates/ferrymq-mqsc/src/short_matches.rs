@@ -9,7 +9,7 @@ use ferrymq_objects::{
 use ferrymq_types::QueueName;
 
 use crate::access_text::{access_words, describe, set_record, words};
-use crate::exposure::abridged;
+use crate::exposure::{abridged, policy_targets};
 use crate::routes::leads_to_queue_manager;
 
 /// A record that decides for an object but cannot open it.
@@ -48,16 +48,17 @@ impl ShortMatch<'_> {
     }
 }
 
-/// The authorities that release 0.2.0 gave and this one refuses, with both remedies. The definitions lack the `dynamic` queues.
+/// The authorities that release 0.2.0 gave and this one refuses, with both remedies. `others` are queues that the definitions lack.
 #[must_use]
-pub fn lost_access(objects: &QueueManager, dynamic: &[String]) -> Vec<String> {
-    let all = short_matches(objects, dynamic).into_iter();
+pub fn lost_access(objects: &QueueManager, others: &[String]) -> Vec<String> {
+    let others = others.iter().cloned().chain(policy_targets(objects));
+    let all = short_matches(objects, &others.collect()).into_iter();
     all.filter_map(|it| it.restriction()).collect()
 }
 
 /// The access to messages that IBM MQ would give, and FerryMQ refuses.
 pub(crate) fn withheld_grants(objects: &QueueManager) -> Vec<String> {
-    let all = short_matches(objects, &[]).into_iter();
+    let all = short_matches(objects, &BTreeSet::new()).into_iter();
     all.filter_map(|it| it.withheld_grant()).collect()
 }
 
@@ -72,21 +73,21 @@ pub fn newly_withheld(before: &QueueManager, after: &QueueManager) -> Vec<String
     abridged(new)
 }
 
-fn short_matches<'a>(objects: &'a QueueManager, dynamic: &[String]) -> Vec<ShortMatch<'a>> {
+fn short_matches<'a>(objects: &'a QueueManager, others: &BTreeSet<String>) -> Vec<ShortMatch<'a>> {
     let mut found = Vec::new();
     if !records_decide(objects) {
         return found;
     }
     for (profile, records) in &objects.authorities {
-        for name in shorter_names(objects, dynamic, profile) {
+        for name in shorter_names(objects, others, profile) {
             for (entity, own) in records.iter() {
                 let (mut profiles, _) = entity_rights(objects, entity, profile.object(), &name);
                 if profiles.is_empty() || profiles.contains(&profile) {
                     profiles.retain(|it| *it != profile);
-                    let others = profiles
+                    let rest = profiles
                         .iter()
                         .filter_map(|it| objects.authorities.get(*it)?.get(entity));
-                    let wider = others.cloned().reduce(|one, other| &one & &other);
+                    let wider = rest.cloned().reduce(|one, other| &one & &other);
                     found.push(ShortMatch {
                         profile,
                         entity,
@@ -104,7 +105,7 @@ fn short_matches<'a>(objects: &'a QueueManager, dynamic: &[String]) -> Vec<Short
 /// The objects that `profile` covers only without a qualifier for its `**`.
 fn shorter_names(
     objects: &QueueManager,
-    dynamic: &[String],
+    others: &BTreeSet<String>,
     profile: &AuthorityProfile,
 ) -> Vec<String> {
     let (pattern, kind) = (profile.as_str(), profile.object());
@@ -115,17 +116,17 @@ fn shorter_names(
     let has_one_name = kind == AuthorityObject::Queue && pattern.matches("**").count() == 1;
     let mut found = match QueueName::new(&short).ok().filter(|_| has_one_name) {
         Some(name) => {
-            let exists = objects.queues.contains_key(&name) || dynamic.contains(&short);
+            let exists = objects.queues.contains_key(&name) || others.contains(&short);
             Vec::from_iter(exists.then_some(short))
         }
-        None => names(objects, dynamic, kind),
+        None => names(objects, others, kind),
     };
     found.retain(|it| profile.covers(it) && !profile.can_open(it));
     found
 }
 
 /// The queues, the topics, or the queue managers that have a route. No other objects lead to messages.
-fn names(objects: &QueueManager, dynamic: &[String], kind: AuthorityObject) -> Vec<String> {
+fn names(objects: &QueueManager, others: &BTreeSet<String>, kind: AuthorityObject) -> Vec<String> {
     if kind == AuthorityObject::Topic {
         let all = objects.kept.keys();
         let topics = all.filter(|it| it.kind() == KeptKind::Topic);
@@ -136,6 +137,6 @@ fn names(objects: &QueueManager, dynamic: &[String], kind: AuthorityObject) -> V
         is_queue || (kind == AuthorityObject::RemoteQueueManager && leads_to_queue_manager(it))
     });
     let defined = queues.map(|it| it.base().name.to_string());
-    let dynamic = dynamic.iter().filter(|_| is_queue).cloned();
-    defined.chain(dynamic).collect()
+    let others = others.iter().filter(|_| is_queue).cloned();
+    Vec::from_iter(BTreeSet::from_iter(defined.chain(others)))
 }

@@ -272,6 +272,32 @@ fn regression_an_upgrade_that_closes_queues_names_them_and_waits_for_their_recor
 }
 
 #[test]
+fn regression_dynamic_and_cluster_queues_that_an_upgrade_closes_are_named_too() {
+    let script = r#"
+        ferrymq init c --nodes 2 --port $port >/dev/null; . c/admin.env
+        elect_after 2s c
+        for n in 1 2; do ferrymq serve --config c/node$n/ferrymq.toml >$n.log 2>&1 & done
+        eventually 'grep FMQ9100I 1.log && grep FMQ9100I 2.log'
+        for n in 1 2; do
+            ferrymq mqsc -q -m QM$n -e "DEFINE CHANNEL(TO.QM$n) CHLTYPE(CLUSRCVR) CLUSTER(C) SSLCIPH(ANY_TLS12_OR_HIGHER)"
+        done
+        ferrymq mqsc -q -m QM2 -e 'DEFINE QLOCAL(EXP) CLUSTER(C)'
+        eventually "ferrymq mqsc -e 'DISPLAY QCLUSTER(EXP)'"
+        ferrymq mqsc -q -e "DEFINE QLOCAL(A); DEFINE REDELIVERY(A) MAXFAIL(1) DLQMODE(SHARED) DLQNAME(DLQ)"
+        ferrymq put A failing --persistent
+        ferrymq get A --rollback >/dev/null
+        eventually "ferrymq mqsc -e 'DISPLAY QLOCAL(DLQ) DEFTYPE' | grep PERMDYN"
+        ferrymq mqsc -q -e 'DELETE REDELIVERY(A)'
+        ferrymq config check 2>&1 | grep -o 'on [A-Z]* from GROUP' | xargs
+        "#;
+    let out = shell::run(&Home::new(), script);
+    assert!(
+        out.ends_with("\non DLQ from GROUP on EXP from GROUP\n"),
+        "{out}"
+    );
+}
+
+#[test]
 fn a_replicated_cluster_of_the_second_release_opens_whole() {
     check_replicated_cluster(SECOND_RELEASE);
 }

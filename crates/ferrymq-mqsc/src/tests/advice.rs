@@ -227,6 +227,24 @@ fn a_profile_that_covers_a_name_without_a_qualifier_is_reported_until_that_has_a
 }
 
 #[test]
+fn regression_lost_access_includes_the_queues_that_a_policy_has_yet_to_create() {
+    for (pattern, attributes, profile, queue) in [
+        ("NONE.>", "DLQMODE(SHARED) DLQNAME(DLQ)", "DLQ.**", "DLQ"),
+        ("NONE.>", "EXPACT(EXPIRYQ) EXPNAME(EXP)", "EXP.**", "EXP"),
+        ("A", "DLQMODE(INDIVIDUAL)", "DLQ.A.**", "DLQ.A"),
+    ] {
+        let mut bench = Bench::new();
+        bench.must("DEF QL(A)");
+        bench.must(&grant("**", "GET"));
+        bench.must(&grant(profile, "NONE"));
+        bench.must(&format!("DEF REDELIVERY('{pattern}') {attributes}"));
+        let lost = lost_access(bench.qm1(), &[]);
+        assert_eq!(lost.len(), 1, "{attributes}");
+        assert!(lost[0].ends_with(&grant(queue, "GET")), "{lost:?}");
+    }
+}
+
+#[test]
 fn regression_an_ordinary_queue_without_a_qualifier_makes_no_profile_broad() {
     let mut bench = Bench::new();
     bench.must("DEF QL(DLQ)");

@@ -15,7 +15,7 @@ use ferrymq_mqsc::{
 use serde::Serialize;
 
 use crate::cli::{ConfigCommand, PlanArgs};
-use crate::commands::sugar::permanent_queues;
+use crate::commands::sugar::unexported_queues;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry};
 use crate::output::plural;
@@ -206,7 +206,7 @@ struct CheckDocument {
 }
 
 async fn check(invocation: &mut Invocation, file: Option<&Path>) -> Result<(), Failure> {
-    let (mut refused, mut dynamic) = (Vec::new(), Vec::new());
+    let (mut refused, mut others) = (Vec::new(), Vec::new());
     let checked = match file {
         Some(path) => {
             let mut new = Rehearsal::new();
@@ -221,10 +221,10 @@ async fn check(invocation: &mut Invocation, file: Option<&Path>) -> Result<(), F
         None => {
             let connected = invocation.connect(Retry::Yes).await?;
             let definitions = rehearsal(&connected).await?.0;
-            match permanent_queues(&connected.client, &connected.queue_manager()).await {
-                Ok(names) => dynamic = names,
+            match unexported_queues(&connected.client, &connected.queue_manager()).await {
+                Ok(names) => others = names,
                 Err(why) => invocation.output.remark(&format!(
-                    "warning: dynamic queues are not checked: {}",
+                    "warning: dynamic and cluster queues are not checked: {}",
                     why.sentence()
                 )),
             }
@@ -233,7 +233,7 @@ async fn check(invocation: &mut Invocation, file: Option<&Path>) -> Result<(), F
     };
     let found = findings(checked.queue_manager());
     let mut warnings = risks(checked.queue_manager());
-    warnings.extend(lost_access(checked.queue_manager(), &dynamic));
+    warnings.extend(lost_access(checked.queue_manager(), &others));
     let failed = !refused.is_empty();
     let output = &mut invocation.output;
     if output.is_text() {

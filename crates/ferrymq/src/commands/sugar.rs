@@ -59,15 +59,21 @@ pub(super) async fn queue_manager_name(connected: &Connected) -> Result<String, 
         .unwrap_or_default())
 }
 
-/// The names of the permanent dynamic queues, which no export has.
-pub(super) async fn permanent_queues(
+/// The names of the queues that an export lacks: permanent dynamic ones, and those of the queue manager's clusters.
+pub(super) async fn unexported_queues(
     client: &Client,
     queue_manager: &str,
 ) -> Result<Vec<String>, Failure> {
-    let mqsc = "DISPLAY QLOCAL(*) WHERE(DEFTYPE EQ PERMDYN)";
-    let answer = client.admin().run_mqsc(queue_manager, mqsc).await?;
-    let found = checked(answer, "*", ReasonCode::UNKNOWN_OBJECT_NAME.get())?.objects;
-    Ok(found.iter().map(|it| value(it, "QUEUE")).collect())
+    let mut names = Vec::new();
+    for mqsc in [
+        "DISPLAY QLOCAL(*) WHERE(DEFTYPE EQ PERMDYN)",
+        "DISPLAY QCLUSTER(*)",
+    ] {
+        let answer = client.admin().run_mqsc(queue_manager, mqsc).await?;
+        let found = checked(answer, "*", ReasonCode::UNKNOWN_OBJECT_NAME.get())?.objects;
+        names.extend(found.iter().map(|it| value(it, "QUEUE")));
+    }
+    Ok(names)
 }
 
 /// Displays every object of a kind with all its attributes.

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use super::health::reachable_queue_managers;
 use crate::commands::config::parse_export;
-use crate::commands::sugar::permanent_queues;
+use crate::commands::sugar::unexported_queues;
 use crate::failure::Failure;
 
 /// The exports that are in memory at once.
@@ -81,6 +81,6 @@ impl LostAccess {
 
 async fn ask(client: &Client, queue_manager: &str) -> Result<Vec<String>, Failure> {
     let (lines, _) = client.admin().export_definitions(queue_manager).await?;
-    let dynamic = permanent_queues(client, queue_manager).await?;
-    Ok(lost_access(parse_export(&lines)?.queue_manager(), &dynamic))
+    let others = unexported_queues(client, queue_manager).await?;
+    Ok(lost_access(parse_export(&lines)?.queue_manager(), &others))
 }
