@@ -77,6 +77,15 @@ impl<'a> Script<'a> {
         self.objects.insert((kind, name.to_owned()));
     }
 
+    /// Creating a reply queue, or replying to one, reaches no other user's messages. A defined queue is no reply queue, whatever its name.
+    fn is_harmless(&self, object @ (kind, name): &ObjectName, authority: Authority) -> bool {
+        let is_reply_queue = (name.starts_with("AMQ.") || name.starts_with("AMQP."))
+            && !self.defined_queues.contains(object);
+        *kind == AuthorityObject::Queue
+            && (name == "SYSTEM.DEFAULT.MODEL.QUEUE"
+                || (is_reply_queue && authority == Authority::Put))
+    }
+
     /// Those of `allowed` that the script grants by none of the `profiles`.
     fn not_granted(
         &self,
@@ -113,7 +122,7 @@ pub fn inherited_access<'a>(
         exact_grants(after, &script).chain(wide_grants(after, &tree, &script))
     {
         let mut inherited = script.not_granted(&profiles, entity, allowed);
-        inherited.retain(|it| !is_harmless(object, *it));
+        inherited.retain(|it| !script.is_harmless(object, *it));
         if let (Some(profile), Some(_)) = (profiles.first(), access_words(&inherited)) {
             let (access, names) = opened.entry((profile.clone(), entity)).or_default();
             access.extend(inherited);
@@ -133,13 +142,6 @@ type Access<'a> = (
     Vec<AuthorityProfile>,
     BTreeSet<Authority>,
 );
-
-/// Creating a reply queue, or replying to one, reaches no other user's messages.
-fn is_harmless((kind, name): &ObjectName, authority: Authority) -> bool {
-    let is_reply_queue = name.starts_with("AMQ.") || name.starts_with("AMQP.");
-    *kind == AuthorityObject::Queue
-        && (name == "SYSTEM.DEFAULT.MODEL.QUEUE" || (is_reply_queue && authority == Authority::Put))
-}
 
 /// Whether its records can open objects that it does not name. That of a topic opens those below it.
 fn is_wide(profile: &AuthorityProfile) -> bool {

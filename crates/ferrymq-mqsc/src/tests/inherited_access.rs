@@ -89,6 +89,15 @@ fn regression_records_without_their_objects_are_checked_too() {
 }
 
 #[test]
+fn regression_a_defined_queue_with_the_name_of_a_reply_queue_is_reported() {
+    let earlier = [grant("AMQ.**", "QUEUE", "Apps", "PUT")];
+    let mut script = vec![grant("AMQ.OLD", "QUEUE", "hr", "PUT")];
+    assert_eq!(import(&earlier, &script).1, [""; 0]);
+    script.push("DEF QL(AMQ.OLD)".to_owned());
+    assert_eq!(import(&earlier, &script).1.len(), 1);
+}
+
+#[test]
 fn a_further_grant_on_a_queue_is_accepted() {
     let earlier = ["DEF QL(HR)".to_owned(), grant("HR", "QUEUE", "Apps", "GET")];
     assert_eq!(
