@@ -37,7 +37,9 @@ fn join(ours: &mut Installation, bank: &mut Installation) {
         side.start();
         let address = other.address(1);
         let address = format!("{}({})", address.ip(), address.port());
-        let script = guide("mqsc", is_bank).replace("mq.bank.example(1414)", &address);
+        // The certificate `app` plays the guide's application.
+        let script = guide("mqsc", is_bank).replace("'payments'", "'app'");
+        let script = script.replace("mq.bank.example(1414)", &address);
         side.mqsc(
             1,
             &script.replace("CN=BANK", &format!("CN={}", other.name(1))),
@@ -123,6 +125,8 @@ async fn exchange(asker: &mut Installation, server: &mut Installation) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_partner_guide_joins_two_clusters_as_printed() {
     let mut ours = Installation::create("ferrymq init ours", 2);
+    // Applications may share the certificate that `init` writes.
+    assert!(!block("mqsc").contains("'app'"));
     let (init, _hosts) = block("sh").split_once(" --hosts").unwrap();
     let mut bank = Installation::create(init, 2);
     join(&mut ours, &mut bank);
@@ -160,6 +164,8 @@ async fn the_partner_guide_joins_two_clusters_as_printed() {
             text(&side.run_as("app", &Vec::from_iter(line.split(' '))).stderr)
         };
         assert!(!as_other("get ORDERS").contains("2035"));
+        let forged = as_other(&format!("put FROM.{}@{other} forged", side.name(1)));
+        assert_has(&forged, "2035");
         for queue in ["FROM", "REPLY"] {
             assert_has(&as_other(&format!("get {queue}.{other}")), "2035");
             assert_has(&as_other(&format!("put {queue}.{other} forged")), "2035");
