@@ -50,16 +50,13 @@ impl LostAccess {
         let answers = stream::iter(all).map(answer_of).buffered(CALLS_MAX);
         let (mut found, mut unchecked) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
         for (name, answer) in answers.collect::<Vec<_>>().await {
-            match answer {
-                Ok(losses) => {
-                    for loss in losses {
-                        found.entry(loss).or_default().push(name.clone());
-                    }
-                }
-                Err(why) => unchecked.push(format!(
-                    "the access to the objects of {name} is not checked: {why}; run `ferrymq config check -m {name}` later"
-                )),
+            let (losses, problem) = answer.unwrap_or_else(|why| (Vec::new(), Some(why)));
+            for loss in losses {
+                found.entry(loss).or_default().push(name.clone());
             }
+            unchecked.extend(problem.map(|why| format!(
+                "not all objects of {name} are checked for lost access: {why}; run `ferrymq config check -m {name}` later"
+            )));
         }
         let sentence =
             |(loss, names): (String, Vec<String>)| format!("{}: {loss}", names.join(", "));
@@ -73,14 +70,23 @@ impl LostAccess {
         &self.sentences
     }
 
-    /// One for each queue manager that has not answered.
+    /// One for each queue manager that has not answered in full.
     pub(super) fn unchecked(&self) -> &[String] {
         &self.unchecked
     }
 }
 
-async fn ask(client: &Client, queue_manager: &str) -> Result<Vec<String>, Failure> {
+/// Also returns why the queues outside the export are unknown, if they are.
+async fn ask(
+    client: &Client,
+    queue_manager: &str,
+) -> Result<(Vec<String>, Option<String>), Failure> {
     let (lines, _) = client.admin().export_definitions(queue_manager).await?;
-    let others = unexported_queues(client, queue_manager).await?;
-    Ok(lost_access(parse_export(&lines)?.queue_manager(), &others))
+    let others = unexported_queues(client, queue_manager).await;
+    let problem = others.as_ref().err().map(Failure::sentence);
+    let losses = lost_access(
+        parse_export(&lines)?.queue_manager(),
+        &others.unwrap_or_default(),
+    );
+    Ok((losses, problem))
 }
