@@ -20,7 +20,7 @@ struct Script<'a> {
     granted: BTreeMap<(&'a AuthorityProfile, &'a Entity), BTreeSet<Authority>>,
     /// The objects that it defines, and its profiles, which stand for the objects that may follow.
     objects: BTreeSet<ObjectName>,
-    /// Exact records count only for these. A further grant on an existing queue does not replace its others.
+    /// The queues and routes that it defines. The exact records of other queues are not reported: the script only adds to them.
     defined_queues: BTreeSet<ObjectName>,
     /// It has the queue manager's `AUTHREC`, as an export has.
     chooses_enforcement: bool,
@@ -176,7 +176,7 @@ fn exact_grants<'a>(
     })
 }
 
-/// Only of the users and groups that have a wide grant which is not from the script.
+/// What wide profiles allow on the script's objects, for the users and groups with a wide grant that is not from the script.
 fn wide_grants<'a>(
     after: &'a QueueManager,
     tree: &'a TopicTree,
@@ -191,7 +191,7 @@ fn wide_grants<'a>(
         }
     }
     holders.into_iter().flat_map(move |entity| {
-        // A lookup reads every profile, and a dump has an exact one for each object.
+        // This copy is for speed: a lookup reads every profile, and a dump has an exact one for each object.
         let own = wide
             .iter()
             .filter(|(_, records)| records.contains_key(entity));

@@ -144,6 +144,11 @@ async fn the_partner_guide_joins_two_clusters_as_printed() {
     exchange(&mut bank, &mut ours).await;
 
     // Closing the transmission queue does not close the route through QM1.
+    let (_, everywhere) = block("mqsc")
+        .split_once("on all your queue managers")
+        .unwrap();
+    let everywhere = Vec::from_iter(everywhere.lines().skip(1).take(2)).join("\n");
+    ours.mqsc(2, &everywhere.replace("'payments'", "'app'"));
     ours.mqsc(2, "DEFINE QREMOTE(BANK) RQMNAME(BANK) XMITQ(QM1)");
     ours.app("put FROM.QM1@BANK relayed --persistent -m QM2");
     assert_eq!(bank.app("get FROM.QM1 --wait 60s"), "relayed");
@@ -166,6 +171,9 @@ async fn the_partner_guide_joins_two_clusters_as_printed() {
         assert!(!as_other("get ORDERS").contains("2035"));
         let forged = as_other(&format!("put FROM.{}@{other} forged", side.name(1)));
         assert_has(&forged, "2035");
+        if other == "BANK" {
+            assert_has(&as_other("put FROM.QM1@BANK forged -m QM2"), "2035");
+        }
         for queue in ["FROM", "REPLY"] {
             assert_has(&as_other(&format!("get {queue}.{other}")), "2035");
             assert_has(&as_other(&format!("put {queue}.{other} forged")), "2035");

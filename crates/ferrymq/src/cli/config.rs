@@ -47,7 +47,7 @@ pub(crate) enum ConfigCommand {
         /// Check the file offline against a new queue manager
         #[arg(long)]
         dry_run: bool,
-        /// Import an MQSC script although existing authority records open its objects to others
+        /// Import an MQSC script although existing authority records, or AUTHREC(DISABLED), open its objects to others
         #[arg(long, conflicts_with = "dry_run")]
         keep_grants: bool,
     },

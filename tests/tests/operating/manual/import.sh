@@ -30,7 +30,8 @@ app put HR.CLOSED@QM1 forged -m QM2 --persistent
 eventually 'depth DEAD.LETTER.QUEUE 1'
 depth HR.CLOSED 0
 
-# Requests and replies still cross in both directions.
+# Requests and replies still cross in both directions, with both ends closed.
+FERRYMQ_QMGR=QM2 doc definitions/from-ibm-mq.2
 round_trip() {
     app reply ORDERS --echo --count 1 -m "$2" &
     app request "ORDERS.$2" ping --wait 60s -m "$1" | grep ping
