@@ -193,6 +193,30 @@ async fn the_partner_guide_joins_two_clusters_as_printed() {
             serde_json::json!([])
         );
     }
+
+    // A remote definition has its own records, also for the receivers of our other queue managers.
+    let closing = block("mqsc")
+        .lines()
+        .filter(|it| it.contains("PROFILE(FROM.BANK)") && it.contains("(NONE)"));
+    ours.mqsc(
+        1,
+        &Vec::from_iter(closing)
+            .join("\n")
+            .replace("FROM.BANK", "OUT"),
+    );
+    ours.mqsc(
+        1,
+        "SET AUTHREC PROFILE(OUT) OBJTYPE(QUEUE) PRINCIPAL('app') AUTHADD(PUT)",
+    );
+    ours.mqsc(1, "DEFINE QREMOTE(OUT) RNAME(FROM.QM1) RQMNAME(BANK)");
+    let other = "--persistent --cert other.crt --key other.key";
+    let local = format!("put OUT forged {other}");
+    let local = ours.run_as("app", &Vec::from_iter(local.split(' ')));
+    assert_has(&text(&local.stderr), "2035");
+    ours.app(&format!("put OUT@QM1 forged -m QM2 {other}"));
+    ours.wait_depth(1, DEAD, 1);
+    ours.app("put OUT genuine --persistent");
+    assert_eq!(bank.app("get FROM.QM1 --wait 60s"), "genuine");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
