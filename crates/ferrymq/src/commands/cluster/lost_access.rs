@@ -30,7 +30,7 @@ pub(super) struct LostAccess {
 }
 
 impl LostAccess {
-    /// `limit` is for each queue manager.
+    /// `limit` is for each export, and again for the queues outside it.
     pub(super) async fn find(client: &Client, limit: Duration) -> Result<Self, Failure> {
         let members = client.admin().members().await?.members;
         let replicas = client.replication().list("").await?;
@@ -39,8 +39,7 @@ impl LostAccess {
         all.extend(replicas.into_iter().map(|it| it.queue_manager));
         let answer_of = async |name: String| {
             let answer = if reachable.contains(&name) {
-                let answer = timeout(limit, ask(client, &name)).await;
-                let answer = answer.unwrap_or(Err(Failure::TimedOut(limit)));
+                let answer = ask(client, &name, limit).await;
                 answer.map_err(|why| why.sentence())
             } else {
                 Err("it is not running".to_owned())
@@ -80,9 +79,13 @@ impl LostAccess {
 async fn ask(
     client: &Client,
     queue_manager: &str,
+    limit: Duration,
 ) -> Result<(Vec<String>, Option<String>), Failure> {
-    let (lines, _) = client.admin().export_definitions(queue_manager).await?;
-    let others = unexported_queues(client, queue_manager).await;
+    let export = timeout(limit, client.admin().export_definitions(queue_manager)).await;
+    let (lines, _) = export.map_err(|_| Failure::TimedOut(limit))??;
+    // An export does not wait for the engine, so its findings count even if that has stalled.
+    let others = timeout(limit, unexported_queues(client, queue_manager)).await;
+    let others = others.unwrap_or(Err(Failure::TimedOut(limit)));
     let problem = others.as_ref().err().map(Failure::sentence);
     let losses = lost_access(
         parse_export(&lines)?.queue_manager(),
