@@ -393,6 +393,12 @@ async fn inv_s5_a_full_disk_refuses_puts_serves_gets_and_recovers_by_itself() {
     acknowledged.pop_front();
     let log = nodes.logged(1);
     assert!(log.contains("FMQ9014E"), "{log}");
+    for command in ["cluster health", "cluster health --skip-channels"] {
+        let output = nodes.run_line(1, command);
+        let report = String::from_utf8_lossy(&output.stdout);
+        assert!(report.contains("QM1 refuses puts"), "{output:?}");
+        assert_eq!(output.status.code(), Some(1));
+    }
     std::fs::remove_file(filler).expect("make room");
     until("puts succeed again", async || {
         let put = session

@@ -11,7 +11,7 @@ use crate::parse;
 pub(crate) enum ClusterCommand {
     /// List the cluster's nodes, as seen by the connected node
     Members,
-    /// Report problems of nodes, replicas and channels; exits with status 1 if there are any
+    /// Report problems of nodes, replicas, stores and channels; exits with status 1 if there are any
     Health {
         /// Ignore messages that no channel is sending, as when checking whether a node may restart
         #[arg(long)]

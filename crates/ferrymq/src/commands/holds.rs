@@ -77,7 +77,7 @@ impl HeldQueue {
         Ok(held)
     }
 
-    pub(super) async fn ask(client: &Client, qmgr: &str) -> Result<Vec<Self>, String> {
+    async fn ask(client: &Client, qmgr: &str) -> Result<Vec<Self>, String> {
         let answer = Box::pin(client.admin().run_mqsc(qmgr, BACKLOGS)).await;
         let answer = answer.map_err(|error| error.to_string())?;
         if !succeeded(&answer) && answer.reason != ReasonCode::UNKNOWN_OBJECT_NAME.get() {

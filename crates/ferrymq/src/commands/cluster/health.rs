@@ -1,4 +1,4 @@
-//! `ferrymq cluster health`: the problems of nodes, replicas and channels, and how many nodes may fail.
+//! `ferrymq cluster health`: the problems of nodes, replicas, stores and channels, and how many nodes may fail.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,8 +11,9 @@ use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
 use super::uniform_member::UniformMember;
-use crate::commands::holds::HeldQueue;
+use crate::commands::holds::{CONFIRM_AFTER, HeldQueue};
 use crate::commands::replica::copies::Copies;
+use crate::commands::sugar::{attribute, succeeded};
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
 use crate::output::plural;
@@ -20,7 +21,7 @@ use crate::output::plural;
 /// How long a node may take to apply a change of the definitions before it counts as behind.
 const CATCH_UP_WAIT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// How long a queue manager may take to report its transmission queues, and how many are asked at once.
+/// How long a queue manager may take to answer, and how many are asked at once.
 pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 const CALLS_MAX: usize = 64;
 
@@ -89,8 +90,27 @@ pub(super) fn reachable_queue_managers(
     names
 }
 
-/// The held queues of a queue manager, and its other problems as a member of a uniform cluster.
-async fn check_queue_manager(
+/// Why a queue manager's store refuses puts, if it does so twice in a row.
+async fn store_problem(client: &Client, qmgr: &str) -> Result<Option<String>, String> {
+    let ask = async || {
+        let answer = Box::pin(client.admin().run_mqsc(qmgr, "DISPLAY QMSTATUS")).await;
+        let answer = answer.map_err(|error| error.to_string())?;
+        if !succeeded(&answer) {
+            return Err(answer.lines.join(" "));
+        }
+        let status = answer.objects.first();
+        let problem = status.and_then(|it| attribute(it, "STORERR"));
+        Ok(problem.map(|why| format!("{qmgr} refuses puts: {why}")))
+    };
+    if ask().await?.is_none() {
+        return Ok(None);
+    }
+    sleep(CONFIRM_AFTER).await;
+    ask().await
+}
+
+/// The held queues of a queue manager, and its failed channels to other members of a uniform cluster.
+async fn check_channels(
     client: &Client,
     qmgr: &str,
     members: &[UniformMember<'_>],
@@ -141,7 +161,7 @@ impl HealthDocument {
         }
     }
 
-    /// With `skip_channels`, a queue manager only has to answer.
+    /// With `skip_channels`, a queue manager only has to answer, and its store to accept puts.
     async fn check_queue_managers(
         &mut self,
         client: &Client,
@@ -156,23 +176,24 @@ impl HealthDocument {
             UniformMember::all(client).await.unwrap_or_default()
         };
         let calls = stream::iter(queue_managers).map(|qmgr| async move {
+            let mut problems = match Box::pin(store_problem(client, &qmgr)).await {
+                Ok(problem) => Vec::from_iter(problem),
+                Err(why) => return (Vec::new(), vec![format!("{qmgr} does not answer: {why}")]),
+            };
             if skip_channels {
-                let answer = Box::pin(HeldQueue::ask(client, &qmgr)).await;
-                return answer
-                    .map(|_| Default::default())
-                    .map_err(|why| format!("{qmgr} does not answer: {why}"));
+                return (Vec::new(), problems);
             }
-            let found = Box::pin(check_queue_manager(client, &qmgr, members)).await;
-            found.map_err(|why| format!("the channels of {qmgr} could not be checked: {why}"))
+            let found = Box::pin(check_channels(client, &qmgr, members)).await;
+            let (held, others) = found.unwrap_or_else(|why| {
+                let problem = format!("the channels of {qmgr} could not be checked: {why}");
+                (Vec::new(), vec![problem])
+            });
+            problems.extend(others);
+            (held, problems)
         });
-        for answer in calls.buffered(CALLS_MAX).collect::<Vec<_>>().await {
-            match answer {
-                Ok((held, problems)) => {
-                    self.held.extend(held);
-                    self.problems.extend(problems);
-                }
-                Err(problem) => self.problems.push(problem),
-            }
+        for (held, problems) in calls.buffered(CALLS_MAX).collect::<Vec<_>>().await {
+            self.held.extend(held);
+            self.problems.extend(problems);
         }
         self.problems
             .extend(self.held.iter().map(ToString::to_string));

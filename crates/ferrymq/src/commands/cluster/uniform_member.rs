@@ -7,7 +7,7 @@ use ferrymq_client::{Client, ClientError};
 use ferrymq_types::{ReasonCode, mqrccf};
 
 use crate::commands::holds::{CONFIRM_AFTER, HeldQueue, Hold};
-use crate::commands::sugar::{attribute, succeeded, value};
+use crate::commands::sugar::{succeeded, value};
 
 pub(super) struct UniformMember<'a> {
     client: &'a Client,
@@ -72,7 +72,7 @@ impl<'a> UniformMember<'a> {
             .collect())
     }
 
-    /// Its lasting problems, apart from its `held` queues. Messages do not wait on the transmission queue of a failed channel between
+    /// Its channels' lasting problems, apart from its `held` queues. Messages do not wait on the transmission queue of a failed channel between
     /// members: they stay on their own queues, out of reach of the other member's consumers.
     pub(super) async fn problems(&self, held: &[HeldQueue]) -> Result<Vec<String>, String> {
         let first = self.problems_now().await?;
@@ -82,20 +82,14 @@ impl<'a> UniformMember<'a> {
         tokio::time::sleep(CONFIRM_AFTER).await;
         let mut problems = self.problems_now().await?;
         problems.retain(|channel, _| {
-            let is_reported = |name: &str| held.iter().any(|queue| queue.is_held_by(name));
-            first.contains_key(channel) && !channel.as_deref().is_some_and(is_reported)
+            first.contains_key(channel) && !held.iter().any(|queue| queue.is_held_by(channel))
         });
         Ok(problems.into_values().collect())
     }
 
-    /// By channel; the problem of its store has none.
-    async fn problems_now(&self) -> Result<BTreeMap<Option<String>, String>, String> {
+    /// By channel.
+    async fn problems_now(&self) -> Result<BTreeMap<String, String>, String> {
         let (name, mut problems) = (&self.name, BTreeMap::new());
-        for status in self.run("DISPLAY QMSTATUS").await? {
-            if let Some(problem) = attribute(&status, "STORERR") {
-                problems.insert(None, format!("{name} refuses puts: {problem}"));
-            }
-        }
         let senders = self.senders().await?;
         for status in self
             .run("DISPLAY CHSTATUS(*) WHERE(STATUS NE RUNNING) ALL")
@@ -114,7 +108,7 @@ impl<'a> UniformMember<'a> {
                 }
                 _ => continue,
             };
-            problems.insert(Some(channel), problem);
+            problems.insert(channel, problem);
         }
         Ok(problems)
     }
