@@ -29,6 +29,8 @@ application_reads cluster ORDERS
 app put HR.CLOSED@QM1 forged -m QM2 --persistent
 eventually 'depth DEAD.LETTER.QUEUE 1'
 depth HR.CLOSED 0
+$(grep -oP 'ferrymq cert client [^`]+' "$REPOSITORY/docs/authority.md") --dir cluster/certs --out clerk
+ferrymq put HR.CLOSED salary --channel APP.SVRCONN --cert clerk.crt --key clerk.key
 
 # Requests and replies still cross in both directions, with both ends closed.
 FERRYMQ_QMGR=QM2 doc definitions/from-ibm-mq.2
