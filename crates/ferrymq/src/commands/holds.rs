@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use ferrymq_client::Client;
 use ferrymq_client::admin_wire::DisplayedObject;
-use ferrymq_types::ReasonCode;
 use serde::Serialize;
 
-use crate::commands::sugar::{attribute, succeeded, value};
+use crate::commands::sugar::{attribute, display_at, value};
 use crate::output::plural;
 
 /// Names no `HOLD` keyword, so that an older node accepts it too.
@@ -78,12 +77,9 @@ impl HeldQueue {
     }
 
     async fn ask(client: &Client, qmgr: &str) -> Result<Vec<Self>, String> {
-        let answer = Box::pin(client.admin().run_mqsc(qmgr, BACKLOGS)).await;
-        let answer = answer.map_err(|error| error.to_string())?;
-        if !succeeded(&answer) && answer.reason != ReasonCode::UNKNOWN_OBJECT_NAME.get() {
-            return Err(answer.lines.join(" "));
-        }
-        let held = answer.objects.iter().filter_map(|status| {
+        let backlogs = display_at(client, qmgr, BACKLOGS).await;
+        let backlogs = backlogs.map_err(|why| why.sentence())?;
+        let held = backlogs.iter().filter_map(|status| {
             Some(Self {
                 hold: Hold::of(status)?,
                 qmgr: qmgr.to_owned(),

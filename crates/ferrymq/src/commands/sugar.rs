@@ -45,6 +45,16 @@ pub(super) async fn display(
         .objects)
 }
 
+/// Runs a `DISPLAY` at any queue manager of the cluster. Finding no object is not an error.
+pub(super) async fn display_at(
+    client: &Client,
+    queue_manager: &str,
+    mqsc: &str,
+) -> Result<Vec<DisplayedObject>, Failure> {
+    let answer = Box::pin(client.admin().run_mqsc(queue_manager, mqsc)).await?;
+    Ok(checked(answer, "*", ReasonCode::UNKNOWN_OBJECT_NAME.get())?.objects)
+}
+
 /// The name of the queue manager that answers. Empty if the caller may not display it.
 pub(super) async fn queue_manager_name(connected: &Connected) -> Result<String, Failure> {
     let shown = connected
@@ -69,8 +79,7 @@ pub(super) async fn unexported_queues(
         "DISPLAY QLOCAL(*) WHERE(DEFTYPE EQ PERMDYN)",
         "DISPLAY QCLUSTER(*)",
     ] {
-        let answer = client.admin().run_mqsc(queue_manager, mqsc).await?;
-        let found = checked(answer, "*", ReasonCode::UNKNOWN_OBJECT_NAME.get())?.objects;
+        let found = display_at(client, queue_manager, mqsc).await?;
         names.extend(found.iter().map(|it| value(it, "QUEUE")));
     }
     Ok(names)

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 use super::uniform_member::UniformMember;
 use crate::commands::holds::{CONFIRM_AFTER, HeldQueue};
 use crate::commands::replica::copies::Copies;
-use crate::commands::sugar::{attribute, succeeded};
+use crate::commands::sugar::{attribute, display_at};
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
 use crate::output::plural;
@@ -93,14 +93,10 @@ pub(super) fn reachable_queue_managers(
 /// Why a queue manager's store refuses puts, if it does so twice in a row.
 async fn store_problem(client: &Client, qmgr: &str) -> Result<Option<String>, String> {
     let ask = async || {
-        let answer = Box::pin(client.admin().run_mqsc(qmgr, "DISPLAY QMSTATUS")).await;
-        let answer = answer.map_err(|error| error.to_string())?;
-        if !succeeded(&answer) {
-            return Err(answer.lines.join(" "));
-        }
-        let status = answer.objects.first();
-        let problem = status.and_then(|it| attribute(it, "STORERR"));
-        Ok(problem.map(|why| format!("{qmgr} refuses puts: {why}")))
+        let status = display_at(client, qmgr, "DISPLAY QMSTATUS").await;
+        let status = status.map_err(|why| why.sentence())?;
+        let problem = status.first().and_then(|it| attribute(it, "STORERR"));
+        Ok::<_, String>(problem.map(|why| format!("{qmgr} refuses puts: {why}")))
     };
     if ask().await?.is_none() {
         return Ok(None);
