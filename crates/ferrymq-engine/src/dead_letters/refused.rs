@@ -1,4 +1,4 @@
-//! A retry repeats the authority check of the receiving channel if that refused the message (2035), or if the retry publishes it.
+//! A retry repeats the authority check of the receiving channel that dead-lettered the message.
 
 use ferrymq_authority::{
     User, check, is_topic_admitted, needs_of_receiver, records_decide, topic_objects,
@@ -42,16 +42,19 @@ fn refusal_of(record: &FailureRecord) -> Option<Refusal> {
     })
 }
 
-/// Whether a dead letter may go to the queue that it names.
+/// Whether a dead letter may go to the queue that it names, which may have been defined or closed since it arrived.
 pub(crate) fn check_retry(
     objects: &QueueManager,
     topics: &Topics,
     row: &MessageRow,
     origin: &Origin,
 ) -> Result<(), ReasonCode> {
-    let needs_check = origin.reason == Some(ReasonCode::NOT_AUTHORIZED)
-        || leads_to_unchecked_topic(objects, &row.descriptor, origin);
-    if !needs_check || is_allowed_now(objects, topics, row, origin) == Some(true) {
+    // If the check cannot be repeated, the earlier result applies.
+    let was_allowed = || {
+        origin.reason != Some(ReasonCode::NOT_AUTHORIZED)
+            && !leads_to_unchecked_topic(objects, &row.descriptor, origin)
+    };
+    if is_allowed_now(objects, topics, row, origin).unwrap_or_else(was_allowed) {
         Ok(())
     } else {
         Err(ReasonCode::NOT_AUTHORIZED)
