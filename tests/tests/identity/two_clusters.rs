@@ -127,6 +127,9 @@ async fn the_partner_guide_joins_two_clusters_as_printed() {
     let mut ours = Installation::create("ferrymq init ours", 2);
     // Applications may share the certificate that `init` writes.
     assert!(!block("mqsc").contains("'app'"));
+    // A uniform cluster would share them, and the partner refuses the other members' senders.
+    let mut definitions = block("mqsc").lines().filter(|it| it.starts_with("DEFINE"));
+    assert!(definitions.all(|it| it.contains("UNIFORM(NO)")));
     let (init, _hosts) = block("sh").split_once(" --hosts").unwrap();
     let mut bank = Installation::create(init, 2);
     join(&mut ours, &mut bank);
@@ -195,6 +198,9 @@ async fn the_partner_guide_joins_two_clusters_as_printed() {
     }
 
     // A remote definition has its own records, also for the receivers of our other queue managers.
+    let other = "--persistent --cert other.crt --key other.key";
+    ours.app(&format!("put OUT@QM1 early -m QM2 {other}"));
+    ours.wait_depth(1, DEAD, 1);
     let closing = block("mqsc")
         .lines()
         .filter(|it| it.contains("PROFILE(FROM.BANK)") && it.contains("(NONE)"));
@@ -209,12 +215,15 @@ async fn the_partner_guide_joins_two_clusters_as_printed() {
         "SET AUTHREC PROFILE(OUT) OBJTYPE(QUEUE) PRINCIPAL('app') AUTHADD(PUT)",
     );
     ours.mqsc(1, "DEFINE QREMOTE(OUT) RNAME(FROM.QM1) RQMNAME(BANK)");
-    let other = "--persistent --cert other.crt --key other.key";
     let local = format!("put OUT forged {other}");
     let local = ours.run_as("app", &Vec::from_iter(local.split(' ')));
     assert_has(&text(&local.stderr), "2035");
     ours.app(&format!("put OUT@QM1 forged -m QM2 {other}"));
-    ours.wait_depth(1, DEAD, 1);
+    ours.wait_depth(1, DEAD, 2);
+    // The first was dead-lettered with 2085, before the name was closed.
+    let retried = ours.run_as("admin", &["dlq", "retry", DEAD, "--all"]);
+    assert_has(&text(&retried.stdout), "2035");
+    ours.wait_depth(1, DEAD, 2);
     ours.app("put OUT genuine --persistent");
     assert_eq!(bank.app("get FROM.QM1 --wait 60s"), "genuine");
 }
