@@ -145,6 +145,42 @@ fn d1_a_dead_letter_says_where_from_why_and_is_the_message_behind_its_header() {
 }
 
 #[test]
+fn a_dead_letter_has_a_valid_destination_only_if_its_message_had() {
+    let (long, blanks) = ("A".repeat(48), " ".repeat(48));
+    let names = ["", "A", &long].into_iter().flat_map(|start| {
+        [
+            "",
+            "A",
+            "\0",
+            "\0B",
+            "é",
+            &blanks,
+            &format!("{blanks}B"),
+            &"B".repeat(300),
+        ]
+        .map(|end| format!("{start}{end}"))
+    });
+    for name in names {
+        for (to, at) in [(name.as_str(), "QM2"), ("ORDERS", name.as_str())] {
+            let (original, channel) = (message("abc", PERSISTENT), channel_name());
+            let put = dead_letter(
+                &original,
+                &queue("DLQ"),
+                reason(2085),
+                to,
+                at,
+                &channel,
+                START,
+                None,
+            );
+            let header = DeadLetterHeader::read(&put.header).unwrap();
+            let read = destination(&header.destination_queue, &header.destination_queue_manager);
+            assert_eq!(read.err(), destination(to, at).err(), "{to:?} at {at:?}");
+        }
+    }
+}
+
+#[test]
 fn destinations_are_checked_names() {
     assert_eq!(destination("Q", ""), Ok(ObjectName::local(queue("Q"))));
     assert_eq!(destination("Q", "  "), destination("Q", ""));
