@@ -509,7 +509,8 @@ impl ReceiverMca {
     fn dead_letter_report(&mut self, now: Timestamp, effects: &mut Effects) {
         let syncpoint = self.syncpoint();
         let queue = self.config.dead_letter.queue().cloned();
-        let here = self.config.queue_manager.clone();
+        let partner = self.agreed.as_ref().map(|a| &a.partner);
+        let sender = partner.unwrap_or(&self.config.queue_manager).clone();
         let channel = self.config.channel.base.name.clone();
         let (Some(queue), Some(d)) = (queue, self.delivery()) else {
             self.decide(now, ReceiverPlace::Report, DeadLetterQueue::Blank, effects);
@@ -526,7 +527,7 @@ impl ReceiverMca {
             &queue,
             d.report_reason,
             &to.reply_to_queue,
-            or_name(&to.reply_to_queue_manager, &here),
+            or_name(&to.reply_to_queue_manager, &sender),
             &channel,
             now,
             syncpoint,

@@ -3,7 +3,9 @@
 use core::time::Duration;
 
 use ferrymq_objects::{MessageSpeed, UseDlq};
-use ferrymq_types::{MessageDescriptor, ReasonCode, ReceiverRow, Timestamp, UnitOfWorkId};
+use ferrymq_types::{
+    DeadLetterHeader, MessageDescriptor, ReasonCode, ReceiverRow, Timestamp, UnitOfWorkId,
+};
 
 use super::pair::Pair;
 use super::{
@@ -107,6 +109,27 @@ fn a_report_is_put_in_the_unit_of_work_of_the_dead_letter() {
     assert_eq!(pair.lines(&["R ask"]), expected);
     let report = pair.to.puts.last().unwrap();
     assert_eq!(report.descriptor.feedback, 2085);
+}
+
+#[test]
+fn a_dead_lettered_report_without_a_queue_manager_is_still_for_the_sender() {
+    let mut pair = Pair::running();
+    for queue in ["BAD", "REPLY"] {
+        pair.to
+            .full
+            .insert(queue.into(), ReasonCode::UNKNOWN_OBJECT_NAME);
+    }
+    let kind = Kind {
+        report: EXCEPTION,
+        ..PERSISTENT
+    };
+    let mut request = message("b", kind);
+    request.descriptor.reply_to_queue_manager.clear();
+    pair.from.put_message(transmitted(request, "BAD"));
+    pair.settle();
+    let header = DeadLetterHeader::read(&pair.to.puts.last().unwrap().header).unwrap();
+    assert_eq!(header.destination_queue, "REPLY");
+    assert_eq!(header.destination_queue_manager, "QM1");
 }
 
 #[test]
