@@ -81,6 +81,7 @@ pub(crate) fn failure_to_stored(record: &FailureRecord) -> pb::FailureRecord {
                 refusal: done.refusal.as_ref().map(|refusal| pb::Refusal {
                     channel: refusal.channel.to_string(),
                     user: refusal.user.clone(),
+                    is_returning_report: refusal.is_returning_report,
                 }),
             })
         }),
@@ -137,7 +138,8 @@ pub(crate) fn failure_from_stored(stored: pb::FailureRecord) -> Result<FailureRe
         });
         if let Some(refusal) = stored.refusal {
             let channel = ChannelName::new(&refusal.channel).map_err(|e| value("channel", e))?;
-            done.refusal = Some(Refusal::new(channel, refusal.user));
+            let read = done.refusal.insert(Refusal::new(channel, refusal.user));
+            read.is_returning_report = refusal.is_returning_report;
         }
         Ok::<_, FormatError>(Box::new(done))
     });

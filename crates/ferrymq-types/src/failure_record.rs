@@ -162,13 +162,19 @@ pub struct Refusal {
     pub channel: ChannelName,
     /// The user that it ran as; empty is an administrator.
     pub user: String,
+    /// The message is a report that the receiver was allowed to return to its sender, which may need no authority record.
+    pub is_returning_report: bool,
 }
 
 impl Refusal {
     /// A refusal of `user` on `channel`.
     #[must_use]
     pub const fn new(channel: ChannelName, user: String) -> Self {
-        Self { channel, user }
+        Self {
+            channel,
+            user,
+            is_returning_report: false,
+        }
     }
 }
 

@@ -127,9 +127,6 @@ async fn the_partner_guide_joins_two_clusters_as_printed() {
     let mut ours = Installation::create("ferrymq init ours", 2);
     // Applications may share the certificate that `init` writes.
     assert!(!block("mqsc").contains("'app'"));
-    // A uniform cluster would share them, and the partner refuses the other members' senders.
-    let mut definitions = block("mqsc").lines().filter(|it| it.starts_with("DEFINE"));
-    assert!(definitions.all(|it| it.contains("UNIFORM(NO)")));
     let (init, _hosts) = block("sh").split_once(" --hosts").unwrap();
     let mut bank = Installation::create(init, 2);
     join(&mut ours, &mut bank);
@@ -228,6 +225,22 @@ async fn the_partner_guide_joins_two_clusters_as_printed() {
     assert_eq!(bank.app("get FROM.QM1 --wait 60s"), "genuine");
 }
 
+/// The partner refuses the senders of other members, so their messages would wait.
+#[test]
+fn the_partner_guide_gives_only_one_uniform_member_a_route() {
+    let mut ours = Installation::create("ferrymq init ours --uniform", 2);
+    let (init, _hosts) = block("sh").split_once(" --hosts").unwrap();
+    let mut bank = Installation::create(init, 2);
+    join(&mut ours, &mut bank);
+    ours.mqsc(2, "DEFINE QREMOTE(OUT) RNAME(FROM.QM1) RQMNAME(BANK)");
+    for name in ["FROM.QM1@BANK", "OUT"] {
+        let refused = ours.run_as("app", &["put", name, "waits", "-m", "QM2"]);
+        assert_has(&text(&refused.stderr), "2087");
+    }
+    ours.app("put FROM.QM1@BANK hello --reply-to REPLY.BANK -m QM1");
+    assert_eq!(bank.app("get FROM.QM1 --wait 60s"), "hello");
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn regression_a_partner_with_one_of_our_names_gets_its_retries_and_causes_a_warning() {
     let mut ours = Installation::create("ferrymq init ours", 2);
@@ -319,6 +332,40 @@ async fn regression_an_exception_report_returns_to_the_sender_and_to_nobody_else
     cluster.mqsc(2, "DEFINE QLOCAL(QM3) USAGE(XMITQ)");
     put_undeliverable(&cluster, "QM2", ("ORDERS", "QM3")).await;
     cluster.wait_depth(2, DEAD, 3);
+
+    // The same holds for a retry.
+    cluster.mqsc(2, "ALTER QLOCAL(QM1) PUT(DISABLED)");
+    put_undeliverable(&cluster, "QM2", ("ORDERS", "")).await;
+    cluster.wait_depth(2, DEAD, 5);
+    cluster.mqsc(2, "ALTER QLOCAL(QM1) PUT(ENABLED)");
+    cluster.run_as("admin", &["dlq", "retry", DEAD, "--all", "-m", "QM2"]);
+    cluster.wait_depth(2, DEAD, 4);
+    get_report(&cluster, "ORDERS", 2085);
+    cluster.wait_depth(2, "QM3", 0);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_retried_report_does_not_follow_an_alias_of_its_sender_to_a_closed_queue() {
+    let mut cluster = Installation::create("ferrymq init c", 2);
+    cluster.expect_logged(UNDELIVERED);
+    cluster.start();
+    let closed =
+        "SET AUTHREC PROFILE(PAYROLL) OBJTYPE(QUEUE) PRINCIPAL('ferrymq-mca') AUTHADD(NONE)";
+    cluster.mqsc(
+        2,
+        &format!("{closed}\nDEFINE QLOCAL(PAYROLL)\nDELETE QLOCAL(QM1)"),
+    );
+    put_undeliverable(&cluster, "QM2", ("PAYROLL", "")).await;
+    cluster.wait_depth(2, DEAD, 2);
+    cluster.mqsc(2, "DEFINE QREMOTE(QM1) RQMNAME(QM2)");
+    let retried = cluster.run_as("admin", &["dlq", "retry", DEAD, "--all", "-m", "QM2"]);
+    assert_has(&text(&retried.stdout), "2035");
+    cluster.wait_depth(2, DEAD, 2);
+    cluster.wait_depth(2, "PAYROLL", 0);
+
+    cluster.mqsc(2, &closed.replace("NONE", "PUT,SETALL"));
+    cluster.run_as("admin", &["dlq", "retry", DEAD, "--all", "-m", "QM2"]);
+    cluster.wait_depth(2, "PAYROLL", 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -6,8 +6,8 @@ use ferrymq_authority::{
 };
 use ferrymq_objects::{PutAuthority, QueueManager};
 use ferrymq_types::{
-    ChannelName, FailureRecord, MessageDescriptor, MessageRow, QueueManagerName, ReasonCode,
-    Refusal,
+    ChannelName, FailureRecord, MessageDescriptor, MessageRow, MessageType, QueueManagerName,
+    ReasonCode, ReceiverRow, Refusal,
 };
 
 use super::Origin;
@@ -20,14 +20,22 @@ const USER: &str = "user ";
 
 /// Records the user of the receiver that dead-letters a message. A channel authentication record may have chosen it, so the definitions
 /// do not tell.
-pub(crate) fn note_refusal(record: &mut FailureRecord, channel: &ChannelName, user: &str) {
+pub(crate) fn note_refusal(
+    record: &mut FailureRecord,
+    message_type: MessageType,
+    receiver: &ReceiverRow,
+    user: &str,
+) {
     let Some(death) = &mut record.current else {
         return;
     };
+    let mut refusal = Refusal::new(receiver.channel.clone(), user.to_owned());
     if death.reason == ReasonCode::NOT_AUTHORIZED {
         death.last_consumer = format!("{USER}{user}");
+    } else {
+        refusal.is_returning_report =
+            message_type == MessageType::REPORT && death.queue_manager == receiver.sender_name;
     }
-    let refusal = Refusal::new(channel.clone(), user.to_owned());
     record.intervention.get_or_insert_default().refusal = Some(refusal);
 }
 
@@ -131,6 +139,11 @@ fn is_allowed_now(
         && format == MessageDescriptor::FORMAT_DEAD_LETTER_HEADER
     {
         // Its body names a further queue, and the engine reads no bodies.
+        return None;
+    }
+    // The sender's receiver checks such a report, unless that name leads here.
+    let elsewhere = (origin.elsewhere.as_deref()).and_then(|it| QueueManagerName::new(it).ok());
+    if refusal.is_returning_report && elsewhere.is_some_and(|name| !objects.answers_to(&name)) {
         return None;
     }
     may_put(objects, topics, &refusal, descriptor, origin)

@@ -122,7 +122,8 @@ fn undo_state_and_a_refusal_are_stored_in_fields_that_the_frozen_types_skip() {
     let record = row.descriptor.failure.as_mut().unwrap();
     let done = record.intervention.as_mut().unwrap();
     let channel = ChannelName::new("TO.QM1").unwrap();
-    done.refusal = Some(ferrymq_types::Refusal::new(channel, "partner".into()));
+    let refusal = ferrymq_types::Refusal::new(channel, "partner".into());
+    done.refusal.insert(refusal).is_returning_report = true;
     done.undo = Some(state);
     done.transmission_queue = Some(QueueName::new("BANK").unwrap());
 

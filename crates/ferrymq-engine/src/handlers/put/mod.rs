@@ -392,7 +392,7 @@ pub(crate) fn recognise_dead_letter(
         if let (Some(record), Some(user)) =
             (&mut put.descriptor.failure, connections.user(connection))
         {
-            note_refusal(record, channel, user);
+            note_refusal(record, put.descriptor.message_type, &receiver.row, user);
             catalog.drop_newer_fields(record);
         }
     }

@@ -1,7 +1,7 @@
 //! Undo state and refusals have fields of their own from command version 13 on, and not before.
 
 use ferrymq_objects::{AuthorityChecks, ObjectKind};
-use ferrymq_types::{Message, QueueManagerId, Refusal};
+use ferrymq_types::{Message, MessageType, QueueManagerId, Refusal};
 
 use super::exact_undo::{PURGE, ask, operate, undo};
 use super::moves::request;
@@ -54,6 +54,39 @@ fn refused(command_version: u32, user: &str) -> World {
 
 fn refusal(w: &mut World, queue: &str) -> Option<Refusal> {
     record(w, queue).intervention?.refusal
+}
+
+#[test]
+fn only_a_report_that_was_allowed_to_return_to_the_sender_is_marked() {
+    for kind in [MessageType::REPORT, MessageType::DATAGRAM] {
+        for at in ["QM0", "QM1", "BANK"] {
+            for reason in [ReasonCode::Q_FULL, ReasonCode::NOT_AUTHORIZED] {
+                let w = &mut guarded(13);
+                bind_as(w, "mca");
+                let mut message = put("DLQ", "x");
+                let descriptor = &mut message.descriptor;
+                descriptor.message_type = kind;
+                descriptor.put_application_name = "IN".into();
+                message.header = DeadLetterHeader::wrap(
+                    descriptor,
+                    &message.header,
+                    reason,
+                    "A",
+                    at,
+                    "IN",
+                    w.now,
+                );
+                w.done_put(C2, Request::Put(Box::new(message)));
+                let is_exempt =
+                    (kind, at, reason) == (MessageType::REPORT, "QM0", ReasonCode::Q_FULL);
+                assert_eq!(
+                    refusal(w, "DLQ").unwrap().is_returning_report,
+                    is_exempt,
+                    "{kind:?} {at} {reason}"
+                );
+            }
+        }
+    }
 }
 
 #[test]
