@@ -46,7 +46,7 @@ pub use rights::{
 };
 pub use roles::{Permission, Role};
 pub use routes::{
-    Addressed, Need, PUBLICATIONS, TOPIC_PROPERTY, is_named_as_target, is_own_queue_name,
-    needs_of_receiver, topic_objects, topic_of_alias, topic_of_publication,
+    Addressed, Need, PUBLICATIONS, TOPIC_PROPERTY, is_checked_there, is_named_as_target,
+    is_own_queue_name, needs_of_receiver, topic_objects, topic_of_alias, topic_of_publication,
 };
 pub use unenforceable::{Unenforceable, check_channel_enforceable, check_queue_enforceable};

@@ -94,6 +94,22 @@ pub fn needs_of_receiver(
     needs
 }
 
+/// Whether a put to `queue` at `queue_manager` leaves over a channel whose receiver can check it.
+/// Local aliases, the members of a uniform cluster and cluster publications rely on the check here.
+#[must_use]
+pub fn is_checked_there(
+    objects: &QueueManager,
+    queue: &QueueName,
+    queue_manager: &QueueManagerName,
+) -> bool {
+    queue.as_str() != PUBLICATIONS
+        && !objects.answers_to(queue_manager)
+        && matches!(
+            opened(objects, queue, Some(queue_manager)).first(),
+            Some((AuthorityObject::RemoteQueueManager, _))
+        )
+}
+
 /// The objects whose records decide about a topic string, any one of them: that of the topic and those above it.
 ///
 /// Source: IBM MQ, "Publish/subscribe security".

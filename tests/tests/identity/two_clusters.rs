@@ -369,6 +369,27 @@ async fn a_retried_report_does_not_follow_an_alias_of_its_sender_to_a_closed_que
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_retried_report_does_not_follow_an_alias_of_its_sender_to_a_uniform_member() {
+    let mut ours = Installation::create("ferrymq init ours --uniform", 2);
+    let mut bank = Installation::create("ferrymq init bank --qmgrs BANK,BANK2", 2);
+    join(&mut ours, &mut bank);
+    ours.mqsc(1, "DELETE CHANNEL(QM1.TO.BANK)\nDELETE QLOCAL(BANK)");
+    put_undeliverable(&bank, "QM1", ("ORDERS", "")).await;
+    ours.wait_depth(1, DEAD, 2);
+    ours.mqsc(1, "DEFINE QREMOTE(BANK) RQMNAME(QM2) UNIFORM(NO)");
+    let retry = ["dlq", "retry", DEAD, "--origin", "ORDERS", "-m", "QM1"];
+    assert_has(&text(&ours.run_as("admin", &retry).stdout), "2035");
+    ours.wait_depth(1, DEAD, 2);
+
+    ours.mqsc(
+        1,
+        "SET AUTHREC PROFILE(ORDERS) OBJTYPE(QUEUE) PRINCIPAL('bank') AUTHADD(PUT,SETALL)",
+    );
+    ours.admin(&retry.join(" "));
+    ours.wait_depth(2, "ORDERS", 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn regression_a_large_publication_reaches_many_subscribers_on_another_member() {
     let mut cluster = Installation::create("ferrymq init c --uniform", 2);
     cluster.start();

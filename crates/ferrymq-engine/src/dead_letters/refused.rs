@@ -1,8 +1,8 @@
 //! A retry repeats the authority check of the receiving channel that dead-lettered the message.
 
 use ferrymq_authority::{
-    User, check, is_topic_admitted, needs_of_receiver, records_decide, topic_objects,
-    topic_of_alias,
+    User, check, is_checked_there, is_topic_admitted, needs_of_receiver, records_decide,
+    topic_objects, topic_of_alias,
 };
 use ferrymq_objects::{PutAuthority, QueueManager};
 use ferrymq_types::{
@@ -141,10 +141,13 @@ fn is_allowed_now(
         // Its body names a further queue, and the engine reads no bodies.
         return None;
     }
-    // The sender's receiver checks such a report, unless that name leads here.
+    // The sender's name may lead somewhere else by now.
     let elsewhere = (origin.elsewhere.as_deref()).and_then(|it| QueueManagerName::new(it).ok());
-    if refusal.is_returning_report && elsewhere.is_some_and(|name| !objects.answers_to(&name)) {
-        return None;
+    if refusal.is_returning_report
+        && let (Some(queue), Some(sender)) = (&origin.queue, elsewhere)
+        && is_checked_there(objects, queue, &sender)
+    {
+        return Some(true);
     }
     may_put(objects, topics, &refusal, descriptor, origin)
 }

@@ -1,7 +1,7 @@
 //! The authority of a receiving channel.
 
 use ferrymq_authority::{
-    PUBLICATIONS, Refusal, User, admit_topics, needs_of_receiver, opened, records_decide,
+    Refusal, User, admit_topics, is_checked_there, needs_of_receiver, opened, records_decide,
 };
 use ferrymq_engine::{Failure, Object, ObjectName, Put, Request};
 use ferrymq_objects::{Authority, AuthorityObject, PutAuthority, QueueManager, ReceiverChannel};
@@ -62,20 +62,11 @@ impl ReceiverAuthority {
     /// Whether this is the channel's own report on its way back. Like an arrival report, it is checked by the receiver there.
     /// A partner could bind under any name, so it needs a record.
     fn is_returning_report(&self, objects: &QueueManager, name: &ObjectName, put: &Put) -> bool {
-        let is_remote = |sender| {
-            let names = opened(objects, &name.queue, Some(sender));
-            !objects.answers_to(sender)
-                && matches!(
-                    names.first(),
-                    Some((AuthorityObject::RemoteQueueManager, _))
-                )
-        };
         put.descriptor.message_type == MessageType::REPORT
             && put.descriptor.hops() == 0
             && !self.is_partner
-            && name.queue.as_str() != PUBLICATIONS
             && name.queue_manager == self.sender
-            && self.sender.as_ref().is_some_and(is_remote)
+            && (self.sender.as_ref()).is_some_and(|it| is_checked_there(objects, &name.queue, it))
     }
 
     pub(crate) fn user(&self) -> &User {
