@@ -356,6 +356,21 @@ async fn a_node_of_another_cluster_or_with_anothers_certificate_is_refused() {
     cluster.end().await;
 }
 
+/// A follower sends no heartbeats, so it still has its connection to the node's last run.
+#[tokio::test(flavor = "multi_thread")]
+async fn regression_a_follower_reaches_a_restarted_node_at_the_first_attempt() {
+    let mut cluster = Cluster::start(3, impatient).await;
+    let leader = cluster.leader_of(&[1, 2, 3]).await;
+    let (asking, restarted) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+    for _ in 0..3 {
+        let members = cluster.node(asking).members().await.members;
+        assert!(members.iter().all(|it| it.reachable), "{members:#?}");
+        cluster.stop(restarted).await;
+        cluster.restart(restarted).await;
+    }
+    cluster.end().await;
+}
+
 async fn problem_of_third(cluster: &Cluster) -> String {
     let status = cluster.node(1).members().await;
     let third = status

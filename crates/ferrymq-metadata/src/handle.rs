@@ -137,9 +137,16 @@ impl Inner {
             return Err(problem);
         }
         let answered = timeout(PROBE_TIMEOUT, async {
-            let mut client = self.peers.client(member).await?;
-            let call = client.get_status(wire::GetStatusRequest {});
-            call.await.map_err(|status| {
+            let ask = async || {
+                let mut client = self.peers.client(member).await?;
+                Ok::<_, String>(client.get_status(wire::GetStatusRequest {}).await)
+            };
+            let answer = match ask().await? {
+                // The connection may date from before the node's restart.
+                Err(status) if self.peers.close_if_lost(member.id, &status) => ask().await?,
+                answer => answer,
+            };
+            answer.map_err(|status| {
                 self.peers.check_refusal(&status);
                 self.peers.failed(member.id, &status)
             })

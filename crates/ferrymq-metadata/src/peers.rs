@@ -210,12 +210,18 @@ impl Peers {
         lock(&self.learners).contains(&node)
     }
 
-    /// Describes a failed call. If the connection is the problem, it is given up, so that the next call opens another. The other
-    /// node's own words have no cause.
-    pub(crate) fn failed(&self, node: u64, status: &Status) -> String {
-        if std::error::Error::source(status).is_some() {
+    /// Whether a call failed because of its connection; a node's own refusal has no source. If so, the next call opens another.
+    pub(crate) fn close_if_lost(&self, node: u64, status: &Status) -> bool {
+        let is_lost = std::error::Error::source(status).is_some();
+        if is_lost {
             lock(&self.connections).retain(|(to, _), _| *to != node);
         }
+        is_lost
+    }
+
+    /// Describes a failed call, and closes its connection if that was lost.
+    pub(crate) fn failed(&self, node: u64, status: &Status) -> String {
+        self.close_if_lost(node, status);
         with_cause(status)
     }
 
