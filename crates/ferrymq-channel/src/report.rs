@@ -1,11 +1,8 @@
 //! Exception reports and dead letters as puts: pure, the MCA asks for them.
 
-use std::borrow::Cow;
-
 use ferrymq_engine::{ObjectName, Put, report_about};
 use ferrymq_types::{
-    ChannelName, DeadLetterHeader, Message, QueueManagerName, QueueName, ReasonCode, Timestamp,
-    UnitOfWorkId,
+    ChannelName, DeadLetterHeader, Message, QueueName, ReasonCode, Timestamp, UnitOfWorkId,
 };
 
 /// The exception report about a message, without where it goes. `None` if none is asked for.
@@ -55,31 +52,19 @@ pub fn dead_letter(
     // Its way ends here. Whoever sends it on begins another one.
     put.descriptor.channel_hops = 0;
     // The engine moves the full name into the failure record.
-    let queue = QueueName::new(destination_queue);
-    if let Ok(queue) = &queue {
-        put.descriptor.properties.set_destination(queue);
+    if let Ok(queue) = QueueName::new(destination_queue) {
+        put.descriptor.properties.set_destination(&queue);
     }
-    let queue_manager = QueueManagerName::new(destination_queue_manager);
     put.header = DeadLetterHeader::wrap(
         &mut put.descriptor,
         &message.header,
         reason,
-        &header_name(destination_queue, queue.is_ok()),
-        &header_name(destination_queue_manager, queue_manager.is_ok()),
+        destination_queue,
+        destination_queue_manager,
         channel.as_str(),
         now,
     );
     put
-}
-
-/// A header cuts a name at a NUL or at its length. An invalid name must stay invalid, or a retry would go to another destination.
-fn header_name(text: &str, is_valid: bool) -> Cow<'_, str> {
-    let is_cut = text.contains('\0') || text.trim_end_matches(' ').len() > QueueName::LENGTH_MAX;
-    if is_cut && !is_valid {
-        format!("?{text}").into()
-    } else {
-        text.into()
-    }
 }
 
 /// Where a message is going, from the text of its headers: the queue manager's name may be padded with blanks.

@@ -90,6 +90,16 @@ pub(crate) fn put_text(out: &mut BytesMut, text: &str, length: usize) {
     out.put_bytes(b' ', length.saturating_sub(text.len()));
 }
 
+/// A header cuts a name at a NUL or at its length. An invalid name must stay invalid, or a retry would go to another destination.
+fn header_name<N, E>(text: &str, parse: impl Fn(&str) -> Result<N, E>) -> String {
+    let is_cut = text.contains('\0') || text.trim_end_matches(' ').len() > QueueName::LENGTH_MAX;
+    if is_cut && parse(text).is_err() {
+        format!("?{text}")
+    } else {
+        text.to_owned()
+    }
+}
+
 /// The dead-letter header: why a message is on a dead-letter queue and where it was going. `MQDLH`, 172 bytes.
 ///
 /// Integers are little-endian, which is what the descriptor's `encoding` says after [`DeadLetterHeader::wrap`].
@@ -142,8 +152,11 @@ impl DeadLetterHeader {
     ) -> Bytes {
         let this = Self {
             reason,
-            destination_queue: destination_queue.to_owned(),
-            destination_queue_manager: destination_queue_manager.to_owned(),
+            destination_queue: header_name(destination_queue, QueueName::new),
+            destination_queue_manager: header_name(
+                destination_queue_manager,
+                crate::QueueManagerName::new,
+            ),
             encoding: descriptor.encoding,
             coded_character_set_id: descriptor.coded_character_set_id,
             format: core::mem::take(&mut descriptor.format),
