@@ -250,19 +250,23 @@ impl Links {
     ) -> Result<Answer, String> {
         let (control, address) = (self.control(node), Address::any_replica(qmgr));
         let request = pb::InspectRequest { end };
-        let call = pb::batch_call::Request::Inspect(request);
-        match control.batched(&address, DESCRIBE_TIMEOUT, call).await? {
-            Some(pb::batch_answer::Response::Inspect(response)) => Ok(response.into()),
-            Some(_) => Err("the response has no description".to_owned()),
-            None => {
-                Box::pin(
-                    control
-                        .link
-                        .call(&address, DESCRIBE_TIMEOUT, request, inspect),
-                )
-                .await
+        let ask = async |timeout| {
+            let call = pb::batch_call::Request::Inspect(request);
+            match control.batched(&address, timeout, call).await? {
+                Some(pb::batch_answer::Response::Inspect(response)) => Ok(response.into()),
+                Some(_) => Err("the response has no description".to_owned()),
+                None => Box::pin(control.link.call(&address, timeout, request, inspect)).await,
             }
+        };
+        // The node may have restarted since the connection was last used. The failed call drops that connection.
+        let may_be_stale = lock(&control.link.connection).is_some();
+        let start = Instant::now();
+        let answer = ask(DESCRIBE_TIMEOUT).await;
+        let left = DESCRIBE_TIMEOUT.saturating_sub(start.elapsed());
+        if answer.is_err() && may_be_stale && left > DESCRIBE_TIMEOUT / 2 {
+            return ask(left).await;
         }
+        answer
     }
 }
 

@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream, tcp};
 use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
 use tonic::metadata::MetadataMap;
 use tonic::{Extensions, Status};
 
@@ -39,6 +40,7 @@ struct Relays {
     addresses: BTreeMap<u64, SocketAddr>,
     isolated: watch::Receiver<BTreeSet<u64>>,
     slow: watch::Receiver<Option<u64>>,
+    forwarding: Arc<Mutex<JoinSet<Option<()>>>>,
 }
 
 impl Relays {
@@ -90,8 +92,9 @@ impl Transport for Relays {
             client.set_nodelay(true)?;
             server.set_nodelay(true)?;
             let (client, server) = (client.into_split(), server.into_split());
-            tokio::spawn(relays.clone().forward(node, client.0, server.1));
-            tokio::spawn(relays.forward(node, server.0, client.1));
+            let mut tasks = relays.forwarding.lock().unwrap();
+            tasks.spawn(relays.clone().forward(node, client.0, server.1));
+            tasks.spawn(relays.clone().forward(node, server.0, client.1));
             Ok(channel)
         })
     }
@@ -152,6 +155,7 @@ pub(super) struct Cluster {
     isolated: watch::Sender<BTreeSet<u64>>,
     /// The node to which each connection has 64 kbit/s.
     pub(super) slow: watch::Sender<Option<u64>>,
+    forwarding: Arc<Mutex<JoinSet<Option<()>>>>,
     _servers: Vec<ListenerHandle>,
     pub(super) acknowledged: u64,
     directory: tempfile::TempDir,
@@ -166,6 +170,7 @@ impl Cluster {
         let addresses: BTreeMap<_, _> = addresses.collect();
         let isolated = watch::Sender::default();
         let slow = watch::Sender::default();
+        let forwarding = Arc::default();
         let (mut nodes, mut servers) = (BTreeMap::new(), Vec::new());
         for (node, listener) in listeners {
             let replicas = Replicas::new(Arc::new(Relays {
@@ -173,6 +178,7 @@ impl Cluster {
                 addresses: addresses.clone(),
                 isolated: isolated.subscribe(),
                 slow: slow.subscribe(),
+                forwarding: Arc::clone(&forwarding),
             }));
             let server = listener_server(&limits)
                 .add_service(replicas.service())
@@ -186,6 +192,7 @@ impl Cluster {
             wanted: vec![1, 2, 3],
             isolated,
             slow,
+            forwarding,
             _servers: servers,
             acknowledged: 0,
             directory: tempfile::tempdir().unwrap(),
@@ -207,6 +214,12 @@ impl Cluster {
         }
         cluster.converge().await;
         cluster
+    }
+
+    /// Closes every connection, as a restart of the nodes would.
+    pub(super) async fn drop_connections(&self) {
+        let mut tasks = std::mem::take(&mut *self.forwarding.lock().unwrap());
+        tasks.shutdown().await;
     }
 
     pub(super) fn directory(&self, node: u64) -> PathBuf {

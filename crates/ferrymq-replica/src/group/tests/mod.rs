@@ -307,3 +307,17 @@ async fn a_follower_receives_an_entry_that_takes_longer_than_the_stall_limit() {
     cluster.put(1).await;
     cluster.converge().await;
 }
+
+#[tokio::test]
+async fn regression_a_node_without_a_replica_reaches_a_restarted_node_at_once() {
+    // Node 4 takes no batches.
+    for node in [2, 4] {
+        let mut cluster = Cluster::new();
+        cluster.start(node, Start::Found).await;
+        for round in 0..3 {
+            let status = cluster.nodes[&5].status_of("QM1", &[node]).await;
+            assert!(status.is_some(), "node {node}, round {round}");
+            cluster.drop_connections().await;
+        }
+    }
+}
