@@ -12,6 +12,7 @@ use ferrymq_objects::{
 use ferrymq_types::QueueName;
 
 use crate::access_text::{access_words, describe};
+use crate::detours::detours;
 
 /// With more queues, a command does not search all for those whose failed messages go to its own: a script would take quadratic time.
 const SEARCHED_MAX: usize = 500;
@@ -22,10 +23,12 @@ const SHOWN_MAX: usize = 10;
 /// Queues by name, with the word for their purpose.
 type Purposes = BTreeMap<QueueName, &'static str>;
 
-/// A warning, with its remedy, for each such queue and each user or group.
+/// A warning, with its remedy, for each such queue and each user or group, and those of [`detours`].
 pub(crate) fn exposures(objects: &QueueManager) -> Vec<String> {
     let review = Review::new(objects);
-    review.warnings(review.all(), |_| true)
+    let mut warnings = review.warnings(review.all(), |_| true);
+    warnings.extend(detours(objects, None));
+    warnings
 }
 
 /// The warnings that apply to the definitions `after` a plan, and did not apply `before` it.
@@ -66,7 +69,11 @@ pub fn exposed_by(objects: &QueueManager, action: &Action) -> Vec<String> {
             found.entry(name.clone()).or_insert("backout");
         }
     }
-    abridged(Review::new(objects).warnings(&found, |_| true))
+    let mut warnings = Review::new(objects).warnings(&found, |_| true);
+    if let Action::Define { name, .. } | Action::Alter { name, .. } = action {
+        warnings.extend(detours(objects, Some(name)));
+    }
+    abridged(warnings)
 }
 
 pub(crate) fn abridged(mut warnings: Vec<String>) -> Vec<String> {

@@ -23,6 +23,7 @@ mod channel_rule_commands;
 mod cluster_commands;
 mod cluster_display;
 mod completion;
+mod detours;
 mod display;
 mod display_commands;
 mod display_groups;

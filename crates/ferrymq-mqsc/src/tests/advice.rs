@@ -52,6 +52,55 @@ fn a_broad_profile_on_a_queue_of_others_messages_is_reported_until_its_remedy_ru
 }
 
 #[test]
+fn a_definition_that_bypasses_a_closed_queue_manager_is_reported_until_its_remedy_runs() {
+    let remote = "DEF QR(OUT) RNAME(IN) RQMNAME(BANK)";
+    let closed_remote = format!("{};{remote}", grant("OUT", "NONE"));
+    for (script, through) in [
+        (remote.to_owned(), "OUT"),
+        (format!("{closed_remote};DEF QA(A) TARGET(OUT)"), "A"),
+        ("DEF QR(OTHER) RQMNAME(BANK)".to_owned(), "OTHER"),
+        (
+            format!("{closed_remote};DEF SUB(S) TOPICSTR('t') DEST(OUT)"),
+            "SUB('S')",
+        ),
+        (
+            "DEF SUB(S) TOPICSTR('t') DEST(IN) DESTQMGR(BANK)".to_owned(),
+            "SUB('S')",
+        ),
+    ] {
+        for authority in ["NONE", "PUT"] {
+            let mut bench = Bench::new();
+            for (profile, kind, authority) in [
+                ("SYSTEM.**", "QUEUE", "NONE"),
+                ("BANK", "QUEUE", "NONE"),
+                ("**", "QUEUE", "PUT"),
+                ("**", "RQMNAME", "PUT"),
+                ("SYSTEM.BASE.TOPIC", "TOPIC", "PUB"),
+                ("BANK", "RQMNAME", authority),
+            ] {
+                bench.must(&grant(profile, authority).replace("QUEUE", kind));
+            }
+            bench.must("DEF QL(BANK) USAGE(XMITQ)");
+            let mut warnings = Vec::new();
+            for command in script.split(';') {
+                bench.must(command);
+                let action = parse(command).unwrap().action().unwrap();
+                warnings.extend(exposed_by(bench.qm1(), &action));
+            }
+            assert_eq!(warnings, exposures(bench.qm1()), "{script}");
+            assert_eq!(warnings.len(), usize::from(authority == "NONE"), "{script}");
+            for warning in warnings {
+                let (problem, remedy) = warning.split_once(" close it with ").unwrap();
+                let route = format!("send through {through} to BANK,");
+                assert!(problem.contains(&route), "{problem}");
+                bench.must(remedy);
+                assert_eq!(exposures(bench.qm1()), [""; 0]);
+            }
+        }
+    }
+}
+
+#[test]
 fn a_record_that_is_meant_for_the_queue_or_reaches_no_message_is_not_reported() {
     for (profile, authorities) in [("DLQ.**", "GET"), ("DLQ.A", "GET"), ("**", "INQ,DSP")] {
         let mut bench = Bench::new();
