@@ -180,6 +180,31 @@ pub fn rights(
         .collect()
 }
 
+/// Whether records reserve puts to an object, which any one of `names` decides, for particular users. It is open only if a pattern
+/// lets a group put to it, and no more specific record takes from anybody what a pattern grants.
+///
+/// An application can put to a name before its object and records exist. That put then proves no authority for a reserved object.
+#[must_use]
+pub fn is_reserved(queue_manager: &QueueManager, names: &[ObjectName]) -> bool {
+    let Some((object, name)) = names.first() else {
+        return true;
+    };
+    let patterns = queue_manager.authorities.iter().filter(|(profile, _)| {
+        profile.object() == *object && profile.is_generic() && covers(profile, name)
+    });
+    let granted: BTreeSet<&Entity> = patterns
+        .flat_map(|(_, records)| records)
+        .filter_map(|(entity, allowed)| allowed.contains(&Authority::Put).then_some(entity))
+        .collect();
+    let may_put = |entity: &&Entity| {
+        names.iter().any(|(object, name)| {
+            let (_, allowed) = entity_rights(queue_manager, entity, *object, name);
+            allowed.contains(&Authority::Put)
+        })
+    };
+    !(granted.iter().any(|it| matches!(it, Entity::Group(_))) && granted.iter().all(may_put))
+}
+
 /// The profile `**` does not grant these for a [reply queue](is_reply_queue), because earlier releases of `ferrymq init` gave it to
 /// all applications. The creator needs no record.
 const READING: [Authority; 2] = [Authority::Get, Authority::Browse];

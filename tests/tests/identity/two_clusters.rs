@@ -241,6 +241,41 @@ fn the_partner_guide_gives_only_one_uniform_member_a_route() {
     assert_eq!(bank.app("get FROM.QM1 --wait 60s"), "hello");
 }
 
+/// An application may put to a name that does not exist yet, and an automatic channel has no user to check at the retry.
+#[test]
+fn regression_a_retry_on_a_uniform_member_reaches_no_name_that_was_closed_since() {
+    let mut ours = Installation::create("ferrymq init ours --uniform", 2);
+    let (init, _hosts) = block("sh").split_once(" --hosts").unwrap();
+    let mut bank = Installation::create(init, 2);
+    join(&mut ours, &mut bank);
+    for name in ["OUT", "PRIVATE", "PUBLIC"] {
+        ours.app(&format!("put {name}@QM1 {name} --persistent -m QM2"));
+    }
+    ours.wait_depth(1, DEAD, 3);
+    let defined = ours.mqsc(1, "DEFINE QREMOTE(OUT) RNAME(FROM.QM1) RQMNAME(BANK)");
+    assert_has(&defined, "send through OUT to BANK");
+    ours.mqsc(
+        1,
+        "SET AUTHREC PROFILE(OUT) OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(NONE)
+         SET AUTHREC PROFILE(PRIVATE) OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(NONE)
+         DEFINE QLOCAL(PRIVATE)
+         DEFINE QLOCAL(PUBLIC)",
+    );
+    let retry = ["dlq", "retry", DEAD, "--all", "-m", "QM1"];
+    assert_has(&text(&ours.run_as("admin", &retry).stdout), "2035");
+    ours.wait_depth(1, DEAD, 2);
+    assert_eq!(ours.app("get PUBLIC --wait 60s -m QM1"), "PUBLIC");
+
+    ours.mqsc(
+        1,
+        "SET AUTHREC PROFILE(OUT) OBJTYPE(QUEUE) PRINCIPAL('app') AUTHADD(PUT)",
+    );
+    ours.admin(&format!("dlq retry {DEAD} --origin OUT -m QM1"));
+    assert_eq!(bank.app("get FROM.QM1 --wait 60s"), "OUT");
+    ours.admin(&format!("dlq move {DEAD} PRIVATE --all -m QM1"));
+    ours.wait_depth(1, "PRIVATE", 1);
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn regression_a_partner_with_one_of_our_names_gets_its_retries_and_causes_a_warning() {
     let mut ours = Installation::create("ferrymq init ours", 2);

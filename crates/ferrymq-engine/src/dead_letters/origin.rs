@@ -2,11 +2,12 @@
 
 use bytes::Bytes;
 use ferrymq_types::{
-    DeadLetter, DeadLetterHeader, Death, FailureRecord, MessageDescriptor, MessageRow, QueueName,
-    ReasonCode, Subscriber, Timestamp,
+    DeadLetter, DeadLetterHeader, Death, FailureRecord, MessageDescriptor, MessageRow,
+    QueueManagerName, QueueName, ReasonCode, Subscriber, Timestamp,
 };
 
 use super::route::{ON_TRANSMISSION_QUEUE, route_of};
+use crate::api::ObjectName;
 use crate::catalog::Catalog;
 
 /// `PutApplName` of the dead-letter headers that operators' moves make.
@@ -35,6 +36,15 @@ impl Origin {
             queue: Some(queue.clone()),
             ..Self::default()
         }
+    }
+
+    /// The queue with its queue manager; `None` if there is no queue, or either name is invalid.
+    pub(crate) fn name(&self) -> Option<ObjectName> {
+        let elsewhere = self.elsewhere.as_deref().map(QueueManagerName::new);
+        Some(ObjectName {
+            queue: self.queue.clone()?,
+            queue_manager: elsewhere.transpose().ok()?,
+        })
     }
 }
 

@@ -1,13 +1,14 @@
-//! A retry repeats the authority check of the receiving channel that dead-lettered the message.
+//! A retry repeats the authority check of the receiving channel that dead-lettered the message. Where there is none to repeat,
+//! the check of the original put applies, unless the name has come to mean something that it did not cover.
 
 use ferrymq_authority::{
-    User, check, is_checked_there, is_topic_admitted, needs_of_receiver, records_decide,
-    topic_objects, topic_of_alias,
+    User, check, is_checked_there, is_reserved, is_topic_admitted, needs_of_receiver, opened,
+    records_decide, topic_objects, topic_of_alias,
 };
-use ferrymq_objects::{PutAuthority, QueueManager};
+use ferrymq_objects::{Authority, PutAuthority, Queue, QueueManager};
 use ferrymq_types::{
-    ChannelName, FailureRecord, MessageDescriptor, MessageRow, MessageType, QueueManagerName,
-    ReasonCode, ReceiverRow, Refusal,
+    ChannelName, FailureRecord, MessageDescriptor, MessageRow, MessageType, ReasonCode,
+    ReceiverRow, Refusal,
 };
 
 use super::Origin;
@@ -60,7 +61,7 @@ pub(crate) fn check_retry(
     // If the check cannot be repeated, the earlier result applies.
     let was_allowed = || {
         origin.reason != Some(ReasonCode::NOT_AUTHORIZED)
-            && !leads_to_unchecked_topic(objects, &row.descriptor, origin)
+            && !leads_to_unchecked_destination(objects, &row.descriptor, origin)
     };
     if is_allowed_now(objects, topics, row, origin).unwrap_or_else(was_allowed) {
         Ok(())
@@ -69,17 +70,57 @@ pub(crate) fn check_retry(
     }
 }
 
-/// Whether the origin is an alias, here or on another member, of a topic for which the message was not admitted.
-fn leads_to_unchecked_topic(
+/// Whether the origin leads to something that the check of the original put may not have covered: a topic for which the message
+/// was not admitted, or a new object that records reserve for other users.
+fn leads_to_unchecked_destination(
     objects: &QueueManager,
     descriptor: &MessageDescriptor,
     origin: &Origin,
 ) -> bool {
-    let elsewhere = (origin.elsewhere.as_deref()).and_then(|it| QueueManagerName::new(it).ok());
-    objects.attributes.uniform_cluster().is_some()
-        && (origin.queue.as_ref())
-            .and_then(|queue| topic_of_alias(objects, (queue, elsewhere.as_ref())))
-            .is_some_and(|topic| !is_topic_admitted(&descriptor.properties, &topic))
+    let Some(name) = origin.name() else {
+        return false;
+    };
+    let queue_manager = name.queue_manager.as_ref();
+    let is_unchecked_topic = objects.attributes.uniform_cluster().is_some()
+        && topic_of_alias(objects, (&name.queue, queue_manager))
+            .is_some_and(|topic| !is_topic_admitted(&descriptor.properties, &topic));
+    is_unchecked_topic
+        || has_new_meaning(objects, &name, origin) && {
+            // A message names its user, but not that user's groups.
+            let sender = user(descriptor.user_identifier.trim_end());
+            let names = opened(objects, &name.queue, queue_manager);
+            is_reserved(objects, &names)
+                && check(objects, &sender, &names, &[Authority::Put].into()).is_err()
+        }
+}
+
+/// Whether the origin did not exist when the message failed, or leads through a remote definition that has changed since.
+fn has_new_meaning(objects: &QueueManager, name: &ObjectName, origin: &Origin) -> bool {
+    if origin.route.is_some() {
+        return false;
+    }
+    let resolution = objects.resolve_for_output(&name.queue, name.queue_manager.as_ref());
+    let path = resolution.map(|it| it.path).unwrap_or_default();
+    let has_changed = |step: &Queue| origin.died.is_none_or(|died| step.base().altered > died);
+    let is_remote = |step: &Queue| matches!(step, Queue::Remote(_));
+    // These reasons are also those of a remote definition that lacks its transmission queue.
+    let was_unknown = matches!(
+        origin.reason,
+        Some(ReasonCode::UNKNOWN_OBJECT_NAME | ReasonCode::UNKNOWN_REMOTE_Q_MGR)
+    );
+    if path.iter().any(|step| is_remote(step)) {
+        let mut definitions = path.iter().filter(|step| !matches!(step, Queue::Local(_)));
+        definitions.any(|step| has_changed(step))
+    } else {
+        was_unknown
+    }
+}
+
+fn user(name: &str) -> User {
+    User {
+        name: name.to_owned(),
+        ..User::default()
+    }
 }
 
 /// Whether a dead letter may be published. Its name may not have led to this topic when it arrived, so every reason needs the check.
@@ -142,17 +183,17 @@ fn is_allowed_now(
         return None;
     }
     // The sender's name may lead somewhere else by now.
-    let elsewhere = (origin.elsewhere.as_deref()).and_then(|it| QueueManagerName::new(it).ok());
     if refusal.is_returning_report
-        && let (Some(queue), Some(sender)) = (&origin.queue, elsewhere)
-        && is_checked_there(objects, queue, &sender)
+        && let Some(name) = origin.name()
+        && let Some(sender) = &name.queue_manager
+        && is_checked_there(objects, &name.queue, sender)
     {
         return Some(true);
     }
     may_put(objects, topics, &refusal, descriptor, origin)
 }
 
-/// Whether the receiver and user in `refusal` may put a message to `origin`; `None` if that cannot be told, as when the channel is gone.
+/// Whether the receiver and user in `refusal` may put a message to `origin`; `None` if that cannot be told.
 pub(super) fn may_put(
     objects: &QueueManager,
     topics: &Topics,
@@ -163,27 +204,21 @@ pub(super) fn may_put(
     if !records_decide(objects) {
         return Some(true);
     }
-    let channel = objects.channels.get(&refusal.channel)?.receiving()?;
+    let receiver = (objects.channels.get(&refusal.channel)).and_then(|it| it.receiving());
+    let channel = receiver.as_deref();
     // An automatic channel relies on the check of the sending member.
-    if channel.base.is_automatic() && leads_to_unchecked_topic(objects, descriptor, origin) {
+    if channel.is_some_and(|it| it.base.is_automatic())
+        && leads_to_unchecked_destination(objects, descriptor, origin)
+    {
         return None;
     }
-    let by_context = channel.put_authority == PutAuthority::Context;
+    let by_context = channel.is_some_and(|it| it.put_authority == PutAuthority::Context);
     // After any other reason, the further queues have passed the check already.
     let checks_further = origin.reason == Some(ReasonCode::NOT_AUTHORIZED);
-    let user = |name: &str| User {
-        name: name.to_owned(),
-        ..User::default()
-    };
     let mut channel_user = user(&refusal.user);
     channel_user.administrator = channel_user.name.is_empty();
     let message_user = user(descriptor.user_identifier.trim_end());
-    let elsewhere = origin
-        .elsewhere
-        .as_deref()
-        .map(QueueManagerName::new)
-        .transpose()
-        .ok()?;
+    let name = origin.name()?;
     let reports = ObjectName::parse(
         &descriptor.reply_to_queue,
         &descriptor.reply_to_queue_manager,
@@ -194,16 +229,15 @@ pub(super) fn may_put(
         .iter()
         .map(|name| (&name.queue, name.queue_manager.as_ref()))
         .collect();
-    let destination = (origin.queue.as_ref()?, elsewhere.as_ref());
     let needs = needs_of_receiver(
         objects,
-        destination,
+        (&name.queue, name.queue_manager.as_ref()),
         &further,
         &descriptor.properties,
         by_context,
         |topic| topic_objects(topics.tree(), topic),
     );
-    Some(needs.iter().all(|need| {
+    let is_allowed = needs.iter().all(|need| {
         let user = if need.of_message_user {
             &message_user
         } else {
@@ -216,5 +250,7 @@ pub(super) fn may_put(
             &need.authorities.iter().copied().collect(),
         )
         .is_ok()
-    }))
+    });
+    // A channel that is gone may have checked the message's user too.
+    (channel.is_some() || !is_allowed).then_some(is_allowed)
 }

@@ -5,13 +5,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use ferrymq_authority::clear_admitted_topics;
 use ferrymq_objects::RETAINED_QUEUE;
-use ferrymq_types::{
-    Message, MessageDescriptor, MessageRow, QueueManagerName, QueueName, ReasonCode, Timestamp,
-};
+use ferrymq_types::{Message, MessageDescriptor, MessageRow, QueueName, ReasonCode, Timestamp};
 
 use super::redrive::{Moving, Order, Way};
 use super::{Plan, PlanningHandler};
-use crate::api::{ObjectName, State, Step};
+use crate::api::{State, Step};
 use crate::catalog::Catalog;
 use crate::dead_letters::{Origin, check_publication, failed_on_foreign_route};
 use crate::entry::{new_entry, row_of};
@@ -28,11 +26,7 @@ pub(crate) fn topic_of_origin(
     row: &MessageRow,
     origin: &Origin,
 ) -> Option<PublishedTo> {
-    let queue_manager = origin.elsewhere.as_deref().map(QueueManagerName::new);
-    let name = ObjectName {
-        queue: origin.queue.clone().filter(|_| origin.route.is_none())?,
-        queue_manager: queue_manager.transpose().ok()?,
-    };
+    let name = origin.name().filter(|_| origin.route.is_none())?;
     topic_of_arrival(catalog, &name, &row.descriptor.properties).ok()?
 }
 

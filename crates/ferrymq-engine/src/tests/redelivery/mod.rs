@@ -15,6 +15,7 @@ mod last_queue;
 mod leaving;
 mod living;
 mod moves;
+mod new_names;
 mod publications;
 mod queue_names;
 mod refiling;
