@@ -12,7 +12,7 @@ use ferrymq_objects::{
 use ferrymq_types::QueueName;
 
 use crate::access_text::{access_words, describe};
-use crate::detours::detours;
+use crate::detours::{detours, detours_of};
 
 /// With more queues, a command does not search all for those whose failed messages go to its own: a script would take quadratic time.
 const SEARCHED_MAX: usize = 500;
@@ -27,7 +27,7 @@ type Purposes = BTreeMap<QueueName, &'static str>;
 pub(crate) fn exposures(objects: &QueueManager) -> Vec<String> {
     let review = Review::new(objects);
     let mut warnings = review.warnings(review.all(), |_| true);
-    warnings.extend(detours(objects, None));
+    warnings.extend(detours(objects));
     warnings
 }
 
@@ -52,7 +52,9 @@ pub fn exposed_by(objects: &QueueManager, action: &Action) -> Vec<String> {
     } = action
     {
         let opened = opened_by(objects, profile, change);
-        return abridged(Review::new(objects).warnings(&opened, |it| entities.contains(it)));
+        let mut warnings = Review::new(objects).warnings(&opened, |it| entities.contains(it));
+        warnings.extend(detours_of(objects, action));
+        return abridged(warnings);
     }
     if matches!(action, Action::AlterQueueManager { attributes } if attributes.get("AUTHREC").is_some())
     {
@@ -70,9 +72,7 @@ pub fn exposed_by(objects: &QueueManager, action: &Action) -> Vec<String> {
         }
     }
     let mut warnings = Review::new(objects).warnings(&found, |_| true);
-    if let Action::Define { name, .. } | Action::Alter { name, .. } = action {
-        warnings.extend(detours(objects, Some(name)));
-    }
+    warnings.extend(detours_of(objects, action));
     abridged(warnings)
 }
 

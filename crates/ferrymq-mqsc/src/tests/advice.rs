@@ -101,6 +101,27 @@ fn a_definition_that_bypasses_a_closed_queue_manager_is_reported_until_its_remed
 }
 
 #[test]
+fn closing_a_queue_manager_reports_only_the_denied_and_the_receivers_that_put_for_a_group() {
+    for (denied, expected) in [
+        ("PRINCIPAL('intern')", &[][..]),
+        ("GROUP('Apps')", &["GROUP('Apps')", "PRINCIPAL('mca')"]),
+    ] {
+        let mut bench = Bench::new();
+        bench.must("DEF QL(BANK) USAGE(XMITQ)");
+        bench.must("DEF QR(OUT) RNAME(IN) RQMNAME(BANK)");
+        bench.must(&grant("O*", "PUT"));
+        bench.must("SET AUTHREC PROFILE('O*') OBJTYPE(QUEUE) PRINCIPAL('mca') AUTHADD(PUT,SETALL)");
+        bench.must("SET AUTHREC OBJTYPE(QMGR) PRINCIPAL('mca') AUTHADD(SETALL)");
+        let close = format!("SET AUTHREC PROFILE(BANK) OBJTYPE(RQMNAME) {denied} AUTHADD(NONE)");
+        bench.must(&close);
+        let warnings = exposed_by(bench.qm1(), &parse(&close).unwrap().action().unwrap());
+        let mut named = Vec::from_iter(warnings.iter().map(|it| it.split(' ').nth(2).unwrap()));
+        named.sort_unstable();
+        assert_eq!(named, expected);
+    }
+}
+
+#[test]
 fn a_record_that_is_meant_for_the_queue_or_reaches_no_message_is_not_reported() {
     for (profile, authorities) in [("DLQ.**", "GET"), ("DLQ.A", "GET"), ("**", "INQ,DSP")] {
         let mut bench = Bench::new();
