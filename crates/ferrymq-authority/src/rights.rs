@@ -180,14 +180,13 @@ pub fn rights(
         .collect()
 }
 
-/// Whether records reserve puts to an object, which any one of `names` decides, for particular users. It is open only if a pattern
-/// lets a group put to it, and no more specific record takes from anybody what a pattern grants.
+/// Whether a more specific record takes from a user or group the `PUT` that a pattern grants. Any one of `names` decides.
 ///
-/// An application can put to a name before its object and records exist. That put then proves no authority for a reserved object.
+/// An application can put to a name before its object and records exist. That put proves no authority once the name is closed.
 #[must_use]
-pub fn is_reserved(queue_manager: &QueueManager, names: &[ObjectName]) -> bool {
+pub fn is_closed(queue_manager: &QueueManager, names: &[ObjectName]) -> bool {
     let Some((object, name)) = names.first() else {
-        return true;
+        return false;
     };
     let patterns = queue_manager.authorities.iter().filter(|(profile, _)| {
         profile.object() == *object && profile.is_generic() && covers(profile, name)
@@ -202,7 +201,7 @@ pub fn is_reserved(queue_manager: &QueueManager, names: &[ObjectName]) -> bool {
             allowed.contains(&Authority::Put)
         })
     };
-    !(granted.iter().any(|it| matches!(it, Entity::Group(_))) && granted.iter().all(may_put))
+    !granted.iter().all(may_put)
 }
 
 /// The profile `**` does not grant these for a [reply queue](is_reply_queue), because earlier releases of `ferrymq init` gave it to

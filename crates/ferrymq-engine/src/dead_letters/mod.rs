@@ -8,6 +8,7 @@ mod alerts;
 mod arrivals;
 mod foreign;
 mod last_cause;
+mod new_names;
 mod origin;
 mod recovery;
 mod refused;

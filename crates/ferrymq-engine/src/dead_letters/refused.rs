@@ -2,16 +2,17 @@
 //! the check of the original put applies, unless the name has come to mean something that it did not cover.
 
 use ferrymq_authority::{
-    User, check, is_checked_there, is_reserved, is_topic_admitted, needs_of_receiver, opened,
-    records_decide, topic_objects, topic_of_alias,
+    User, check, is_checked_there, is_topic_admitted, needs_of_receiver, records_decide,
+    topic_objects, topic_of_alias,
 };
-use ferrymq_objects::{Authority, PutAuthority, Queue, QueueManager};
+use ferrymq_objects::{PutAuthority, QueueManager};
 use ferrymq_types::{
     ChannelName, FailureRecord, MessageDescriptor, MessageRow, MessageType, ReasonCode,
     ReceiverRow, Refusal,
 };
 
 use super::Origin;
+use super::new_names::{is_copy_for_defined_subscription, leads_to_closed_object};
 use super::origin::dead_letter_header;
 use crate::api::ObjectName;
 use crate::topics::Topics;
@@ -61,7 +62,9 @@ pub(crate) fn check_retry(
     // If the check cannot be repeated, the earlier result applies.
     let was_allowed = || {
         origin.reason != Some(ReasonCode::NOT_AUTHORIZED)
-            && !leads_to_unchecked_destination(objects, &row.descriptor, origin)
+            && !leads_to_unchecked_topic(objects, &row.descriptor, origin)
+            && (!leads_to_closed_object(objects, &row.descriptor, origin)
+                || is_copy_for_defined_subscription(objects, row, origin))
     };
     if is_allowed_now(objects, topics, row, origin).unwrap_or_else(was_allowed) {
         Ok(())
@@ -70,53 +73,20 @@ pub(crate) fn check_retry(
     }
 }
 
-/// Whether the origin leads to something that the check of the original put may not have covered: a topic for which the message
-/// was not admitted, or a new object that records reserve for other users.
-fn leads_to_unchecked_destination(
+/// Whether the origin is an alias, here or on another member, of a topic for which the message was not admitted.
+fn leads_to_unchecked_topic(
     objects: &QueueManager,
     descriptor: &MessageDescriptor,
     origin: &Origin,
 ) -> bool {
-    let Some(name) = origin.name() else {
-        return false;
-    };
-    let queue_manager = name.queue_manager.as_ref();
-    let is_unchecked_topic = objects.attributes.uniform_cluster().is_some()
-        && topic_of_alias(objects, (&name.queue, queue_manager))
-            .is_some_and(|topic| !is_topic_admitted(&descriptor.properties, &topic));
-    is_unchecked_topic
-        || has_new_meaning(objects, &name, origin) && {
-            // A message names its user, but not that user's groups.
-            let sender = user(descriptor.user_identifier.trim_end());
-            let names = opened(objects, &name.queue, queue_manager);
-            is_reserved(objects, &names)
-                && check(objects, &sender, &names, &[Authority::Put].into()).is_err()
-        }
+    objects.attributes.uniform_cluster().is_some()
+        && (origin.name())
+            .and_then(|name| topic_of_alias(objects, (&name.queue, name.queue_manager.as_ref())))
+            .is_some_and(|topic| !is_topic_admitted(&descriptor.properties, &topic))
 }
 
-/// Whether the origin did not exist when the message failed, or leads through a remote definition that has changed since.
-fn has_new_meaning(objects: &QueueManager, name: &ObjectName, origin: &Origin) -> bool {
-    if origin.route.is_some() {
-        return false;
-    }
-    let resolution = objects.resolve_for_output(&name.queue, name.queue_manager.as_ref());
-    let path = resolution.map(|it| it.path).unwrap_or_default();
-    let has_changed = |step: &Queue| origin.died.is_none_or(|died| step.base().altered > died);
-    let is_remote = |step: &Queue| matches!(step, Queue::Remote(_));
-    // These reasons are also those of a remote definition that lacks its transmission queue.
-    let was_unknown = matches!(
-        origin.reason,
-        Some(ReasonCode::UNKNOWN_OBJECT_NAME | ReasonCode::UNKNOWN_REMOTE_Q_MGR)
-    );
-    if path.iter().any(|step| is_remote(step)) {
-        let mut definitions = path.iter().filter(|step| !matches!(step, Queue::Local(_)));
-        definitions.any(|step| has_changed(step))
-    } else {
-        was_unknown
-    }
-}
-
-fn user(name: &str) -> User {
+/// A message or a channel names a user, but not its groups.
+pub(super) fn user(name: &str) -> User {
     User {
         name: name.to_owned(),
         ..User::default()
@@ -208,7 +178,8 @@ pub(super) fn may_put(
     let channel = receiver.as_deref();
     // An automatic channel relies on the check of the sending member.
     if channel.is_some_and(|it| it.base.is_automatic())
-        && leads_to_unchecked_destination(objects, descriptor, origin)
+        && (leads_to_unchecked_topic(objects, descriptor, origin)
+            || leads_to_closed_object(objects, descriptor, origin))
     {
         return None;
     }

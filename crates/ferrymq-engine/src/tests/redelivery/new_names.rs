@@ -1,16 +1,18 @@
 //! The retry of a dead letter whose authority check cannot be repeated, to a name that has got a new meaning.
 
 use ferrymq_objects::{
-    AttributeValue, Authority, AuthorityObject, AuthorityProfile, Channel, Entity, Queue,
-    QueueManager,
+    AttributeValue, Authority, AuthorityChecks, AuthorityObject, AuthorityProfile, Channel, Entity,
+    Queue, QueueManager,
 };
+use ferrymq_types::Message;
 
-use super::exact_undo::operate;
+use super::exact_undo::{ask, operate};
 use super::moves::request;
 use super::stored_fields::{bind_as, guarded};
+use super::subscribers::{TOPIC, failed, subscribe};
 use super::*;
-use crate::MoveTo;
-use crate::tests::harness::{channel_name, local, remote};
+use crate::tests::harness::{alias, channel_name, local, remote};
+use crate::{DeadLetterRequest, MoveTo};
 
 /// Why there is no check to repeat.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -23,7 +25,9 @@ enum Unchecked {
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Name {
-    Local,
+    OldLocal,
+    NewLocal,
+    NewAlias,
     OldRemote,
     NewRemote,
 }
@@ -32,7 +36,7 @@ enum Name {
 enum Records {
     Open,
     ClosedByExactRecord,
-    PatternRemoved,
+    ExactOnly,
 }
 
 fn grant(qmgr: &mut QueueManager, profile: &str, entity: Entity, allowed: &[Authority]) {
@@ -78,18 +82,23 @@ fn dead_letter(how: Unchecked, reason: ReasonCode, user: &str, now: (Name, Recor
         } else if how == Unchecked::DeletedChannel {
             qmgr.channels.remove(&channel_name("IN"));
         }
-        let mut definition = remote(900, "OUT");
-        if now.0 == Name::NewRemote {
-            definition.base.altered = later;
+        let (mut here, mut there) = (local(900, "OUT"), remote(900, "OUT"));
+        let mut other_name = alias(900, "OUT", "A");
+        other_name.base.altered = later;
+        // An operator has raised its MAXDEPTH.
+        here.base.altered = later;
+        if matches!(now.0, Name::NewLocal | Name::NewRemote) {
+            (here.created, there.base.altered) = (later, later);
         }
         let queue = match now.0 {
-            Name::Local => Queue::Local(local(900, "OUT")),
-            Name::OldRemote | Name::NewRemote => Queue::Remote(definition),
+            Name::OldLocal | Name::NewLocal => Queue::Local(here),
+            Name::NewAlias => Queue::Alias(other_name),
+            Name::OldRemote | Name::NewRemote => Queue::Remote(there),
         };
         qmgr.queues.insert(queue_name("OUT"), queue);
 
         let applications = || Entity::Group("Applications".into());
-        if now.1 != Records::PatternRemoved {
+        if now.1 != Records::ExactOnly {
             grant(qmgr, "**", applications(), &[Authority::Put]);
         }
         if now.1 == Records::ClosedByExactRecord {
@@ -111,17 +120,19 @@ fn regression_a_retry_to_a_new_closed_name_needs_the_authority_of_the_messages_u
     ];
     let (unknown, full) = (ReasonCode::UNKNOWN_OBJECT_NAME, ReasonCode::Q_FULL);
     let names = [
-        (unknown, Name::Local, true),
+        (unknown, Name::OldLocal, true),
+        (full, Name::NewLocal, true),
+        (full, Name::NewAlias, true),
         (unknown, Name::NewRemote, true),
         (full, Name::NewRemote, true),
-        (full, Name::Local, false),
+        (full, Name::OldLocal, false),
         (full, Name::OldRemote, false),
         (ReasonCode::UNKNOWN_REMOTE_Q_MGR, Name::OldRemote, false),
     ];
     let all_records = [
         Records::Open,
         Records::ClosedByExactRecord,
-        Records::PatternRemoved,
+        Records::ExactOnly,
     ];
     for how in ways {
         for (reason, name, is_new) in names {
@@ -129,7 +140,8 @@ fn regression_a_retry_to_a_new_closed_name_needs_the_authority_of_the_messages_u
                 for user in ["app", "payments"] {
                     let case = format!("{how:?} {reason} {name:?} {records:?} {user}");
                     let w = &mut dead_letter(how, reason, user, (name, records));
-                    let is_refused = is_new && records != Records::Open && user == "app";
+                    let is_refused =
+                        is_new && records == Records::ClosedByExactRecord && user == "app";
                     let retried = operate(w, request("DLQ", MoveTo::Origin), 1, None);
                     assert_eq!(retried == 0, is_refused, "{case}");
                     let named = request("DLQ", MoveTo::Queue(queue_name("OUT")));
@@ -160,4 +172,30 @@ fn regression_the_user_of_a_deleted_channel_is_still_checked() {
         records.insert(partner(), [Authority::SetAll].into());
     });
     assert_eq!(operate(w, request("DLQ", MoveTo::Origin), 2, None), 1);
+}
+
+/// A receiver dead-letters a subscriber's retry with 2085 while the subscription does not exist.
+#[test]
+fn a_retry_follows_a_subscription_to_its_new_closed_queue() {
+    let (mut w, _) = failed(true);
+    let mut message = Message::clone(&w.browse("DLQ.SUB.billing:sub")[0].message);
+    let record = message.descriptor.failure.as_mut().unwrap();
+    record.current.as_mut().unwrap().reason = ReasonCode::UNKNOWN_OBJECT_NAME;
+
+    let w = &mut World::new();
+    let import = DeadLetterRequest::ImportScheduled {
+        queue: queue_name("DLQ"),
+        messages: vec![(message, None)],
+        who: "operator".into(),
+    };
+    ask(w, import);
+    let queue = subscribe(w, TOPIC, true);
+    w.alter(|qmgr| {
+        qmgr.attributes.authority_checks = AuthorityChecks::Enabled;
+        let applications = || Entity::Group("Applications".into());
+        grant(qmgr, "**", applications(), &[Authority::Put]);
+        grant(qmgr, "SYSTEM.**", applications(), &[]);
+    });
+    assert_eq!(operate(w, request("DLQ", MoveTo::Origin), 1, None), 1);
+    assert_eq!(w.browse_texts(&queue), ["x"]);
 }
