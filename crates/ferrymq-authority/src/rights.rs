@@ -180,7 +180,8 @@ pub fn rights(
         .collect()
 }
 
-/// Whether a more specific record takes from a user or group the `PUT` that a pattern grants. Any one of `names` decides.
+/// Whether a user or group has lost the `PUT` of a pattern: to a more specific record, or because the pattern's record was
+/// emptied, as by `AUTHRMV(ALL)`. Any one of `names` decides.
 ///
 /// An application can put to a name before its object and records exist. That put proves no authority once the name is closed.
 #[must_use]
@@ -193,7 +194,8 @@ pub fn is_closed(queue_manager: &QueueManager, names: &[ObjectName]) -> bool {
     });
     let granted: BTreeSet<&Entity> = patterns
         .flat_map(|(_, records)| records)
-        .filter_map(|(entity, allowed)| allowed.contains(&Authority::Put).then_some(entity))
+        .filter(|(_, allowed)| allowed.is_empty() || allowed.contains(&Authority::Put))
+        .map(|(entity, _)| entity)
         .collect();
     let may_put = |entity: &&Entity| {
         names.iter().any(|(object, name)| {

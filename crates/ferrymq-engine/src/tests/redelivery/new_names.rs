@@ -36,6 +36,7 @@ enum Name {
 enum Records {
     Open,
     ClosedByExactRecord,
+    PatternRevoked,
     ExactOnly,
 }
 
@@ -98,7 +99,9 @@ fn dead_letter(how: Unchecked, reason: ReasonCode, user: &str, now: (Name, Recor
         qmgr.queues.insert(queue_name("OUT"), queue);
 
         let applications = || Entity::Group("Applications".into());
-        if now.1 != Records::ExactOnly {
+        if now.1 == Records::PatternRevoked {
+            grant(qmgr, "**", applications(), &[]);
+        } else if now.1 != Records::ExactOnly {
             grant(qmgr, "**", applications(), &[Authority::Put]);
         }
         if now.1 == Records::ClosedByExactRecord {
@@ -132,6 +135,7 @@ fn regression_a_retry_to_a_new_closed_name_needs_the_authority_of_the_messages_u
     let all_records = [
         Records::Open,
         Records::ClosedByExactRecord,
+        Records::PatternRevoked,
         Records::ExactOnly,
     ];
     for how in ways {
@@ -140,8 +144,12 @@ fn regression_a_retry_to_a_new_closed_name_needs_the_authority_of_the_messages_u
                 for user in ["app", "payments"] {
                     let case = format!("{how:?} {reason} {name:?} {records:?} {user}");
                     let w = &mut dead_letter(how, reason, user, (name, records));
-                    let is_refused =
-                        is_new && records == Records::ClosedByExactRecord && user == "app";
+                    let is_refused = is_new
+                        && matches!(
+                            records,
+                            Records::ClosedByExactRecord | Records::PatternRevoked
+                        )
+                        && user == "app";
                     let retried = operate(w, request("DLQ", MoveTo::Origin), 1, None);
                     assert_eq!(retried == 0, is_refused, "{case}");
                     let named = request("DLQ", MoveTo::Queue(queue_name("OUT")));
