@@ -53,6 +53,17 @@ fn regression_an_import_overwrites_only_its_own_changes() {
 }
 
 #[test]
+fn regression_an_import_warns_when_it_clears_the_dead_letter_queue() {
+    let script = r#"
+        echo 'DEFINE QLOCAL(DEAD); ALTER QMGR DEADQ(DEAD)' >start.mqsc; serve
+        echo "ALTER QMGR DEADQ(' ')" >dump
+        for _ in 1 2; do ferrymq config import --from ibm dump 2>&1; done
+    "#;
+    let out = shell::run(&Home::new(), &format!("{NODE}{script}"));
+    assert_eq!(out.matches("ALTER QMGR DEADQ('DEAD')").count(), 1, "{out}");
+}
+
+#[test]
 fn regression_an_import_finishes_although_its_reader_leaves() {
     let script = "head -1; ferrymq mqsc -e 'DISPLAY QLOCAL(OURS) MAXDEPTH'";
     assert_has(

@@ -11,7 +11,7 @@ use ferrymq_mqsc::{
     Judgement, Product, Rehearsal, Restrictions, RunOrder, Statement, Translated, Verdict,
     inherited_access, newly_exposed, newly_withheld, read_script, translate,
 };
-use ferrymq_objects::{AuthorityChange, QueueManager};
+use ferrymq_objects::{AuthorityChange, QueueManager, quote};
 use serde::Serialize;
 
 use super::{LineDocument, read_text, rehearsal};
@@ -185,6 +185,15 @@ pub(super) async fn run(
     let mut warnings = newly_exposed(before, after);
     if cancellation.is_none() {
         warnings.extend(newly_withheld(before, after));
+        // IBM MQ's default is a blank DEADQ, so most dumps have one.
+        if let Some(queue) = &before.attributes.dead_letter_queue_name
+            && after.attributes.dead_letter_queue_name.is_none()
+        {
+            let queue = quote(queue.as_str());
+            warnings.push(format!(
+                "the script clears DEADQ, so one undeliverable message stops its channel; restore it with ALTER QMGR DEADQ({queue})"
+            ));
+        }
     }
     for warning in warnings {
         invocation.output.remark(&format!("warning: {warning}"));
