@@ -22,10 +22,16 @@ pub(crate) fn detours(objects: &QueueManager) -> Vec<String> {
 
 /// Those of [`detours`] that concern an applied `action`.
 pub(crate) fn detours_of(objects: &QueueManager, action: &Action) -> Vec<String> {
-    if let Action::ChangeAuthorities { profile, .. } = action
-        && profile.object() == AuthorityObject::RemoteQueueManager
-    {
-        return search(objects, Some(profile));
+    if let Action::ChangeAuthorities { profile, .. } = action {
+        if profile.object() == AuthorityObject::RemoteQueueManager {
+            return search(objects, Some(profile));
+        }
+        if profile.object() != AuthorityObject::Queue || !profile.is_generic() {
+            return Vec::new();
+        }
+        let queues = objects.queues.iter();
+        let covered = queues.filter(|(name, _)| profile.covers(name.as_str()));
+        return Vec::from_iter(covered.flat_map(|(_, it)| through_queue(objects, it, None)));
     }
     let (Action::Define { kind, name, .. } | Action::Alter { kind, name, .. }) = action else {
         return Vec::new();
@@ -117,6 +123,9 @@ fn restricted_targets<'a>(
     named: Option<&QueueManagerName>,
     only: Only<'_>,
 ) -> Vec<(QueueManagerName, &'a Entity)> {
+    let own = objects.queues.get(queue).filter(|_| named.is_none());
+    // Without a queue manager's name, a definition that is shared in a cluster resolves to its instances.
+    let named = named.or(own.map(|_| &objects.attributes.name));
     let target = objects.resolve_for_output(queue, named).map(|it| it.target);
     let mut targets = match target {
         Ok(Target::Remote {
@@ -129,7 +138,12 @@ fn restricted_targets<'a>(
             let is_peer = |name: &&_| objects.uniform_peers().any(|it| it.queue_manager == **name);
             members.filter(|it| !is_peer(it)).cloned().collect()
         }
-        Ok(Target::Local(_)) | Err(_) => BTreeSet::new(),
+        Ok(Target::Local(_)) => BTreeSet::new(),
+        // Its transmission queue may be defined later.
+        Err(_) => match own {
+            Some(Queue::Remote(remote)) => remote.remote_queue_manager.iter().cloned().collect(),
+            _ => BTreeSet::new(),
+        },
     };
     targets.retain(|it| only.is_none_or(|profile| profile.covers(it.as_str())));
     let with_entities = |target: QueueManagerName| {

@@ -57,6 +57,12 @@ fn a_definition_that_bypasses_a_closed_queue_manager_is_reported_until_its_remed
     let closed_remote = format!("{};{remote}", grant("OUT", "NONE"));
     for (script, through) in [
         (remote.to_owned(), "OUT"),
+        (format!("{remote} CLUSTER(C)"), "OUT"),
+        (format!("{remote} XMITQ(LATER)"), "OUT"),
+        (
+            format!("{};{remote};{}", grant("O*", "NONE"), grant("O*", "PUT")),
+            "OUT",
+        ),
         (format!("{closed_remote};DEF QA(A) TARGET(OUT)"), "A"),
         ("DEF QR(OTHER) RQMNAME(BANK)".to_owned(), "OTHER"),
         (
