@@ -41,8 +41,8 @@ pub use precedence::{compare_channel_profiles, compare_rules, takes_precedence};
 pub use profiles::compare_profiles;
 pub use review::{blocks_partners_of, check_rule_change, review_records};
 pub use rights::{
-    EVERYBODY, Grant, ObjectName, Refusal, User, check, entity_rights, grants, is_closed, opened,
-    records_decide, rights,
+    EVERYBODY, GenericPut, Grant, ObjectName, Refusal, User, check, entity_rights, generic_put,
+    grants, opened, records_decide, rights,
 };
 pub use roles::{Permission, Role};
 pub use routes::{

@@ -180,22 +180,30 @@ pub fn rights(
         .collect()
 }
 
-/// Whether a user or group has lost the `PUT` of a pattern: to a more specific record, or because the pattern's record was
-/// emptied, as by `AUTHRMV(ALL)`. Any one of `names` decides.
-///
-/// An application can put to a name before its object and records exist. That put proves no authority once the name is closed.
+/// What the generic profiles say about puts to a name. They are what lets an application use a name before its object exists.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum GenericPut {
+    /// A group may put through a pattern, and so may everybody else to whom a pattern grants it.
+    Open,
+    /// A more specific record overrides a pattern's `PUT`, or no group has it and a pattern's record is empty, as after `AUTHRMV(ALL)`.
+    Closed,
+    /// No pattern lets a group put. One may have done so earlier.
+    NotGranted,
+}
+
+/// How generic profiles apply to puts to an object, which any one of `names` decides.
 #[must_use]
-pub fn is_closed(queue_manager: &QueueManager, names: &[ObjectName]) -> bool {
-    let Some((object, name)) = names.first() else {
-        return false;
-    };
+pub fn generic_put(queue_manager: &QueueManager, names: &[ObjectName]) -> GenericPut {
     let patterns = queue_manager.authorities.iter().filter(|(profile, _)| {
-        profile.object() == *object && profile.is_generic() && covers(profile, name)
+        let covers =
+            |(object, name): &ObjectName| profile.object() == *object && covers(profile, name);
+        profile.is_generic() && names.first().is_some_and(covers)
     });
-    let granted: BTreeSet<&Entity> = patterns
-        .flat_map(|(_, records)| records)
-        .filter(|(_, allowed)| allowed.is_empty() || allowed.contains(&Authority::Put))
-        .map(|(entity, _)| entity)
+    let records = Vec::from_iter(patterns.flat_map(|(_, records)| records));
+    let granted: BTreeSet<&Entity> = records
+        .iter()
+        .filter_map(|(entity, allowed)| allowed.contains(&Authority::Put).then_some(*entity))
         .collect();
     let may_put = |entity: &&Entity| {
         names.iter().any(|(object, name)| {
@@ -203,7 +211,15 @@ pub fn is_closed(queue_manager: &QueueManager, names: &[ObjectName]) -> bool {
             allowed.contains(&Authority::Put)
         })
     };
-    !granted.iter().all(may_put)
+    if !granted.iter().all(may_put) {
+        GenericPut::Closed
+    } else if granted.iter().any(|it| matches!(it, Entity::Group(_))) {
+        GenericPut::Open
+    } else if records.iter().any(|(_, allowed)| allowed.is_empty()) {
+        GenericPut::Closed
+    } else {
+        GenericPut::NotGranted
+    }
 }
 
 /// The profile `**` does not grant these for a [reply queue](is_reply_queue), because earlier releases of `ferrymq init` gave it to

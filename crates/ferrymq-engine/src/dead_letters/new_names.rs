@@ -1,6 +1,6 @@
 //! Dead letters whose destination has got a new meaning. The authority check of the original put did not cover it.
 
-use ferrymq_authority::{check, is_closed, opened};
+use ferrymq_authority::{GenericPut, check, generic_put, opened};
 use ferrymq_objects::{Authority, KeptObject, Queue, QueueManager, Target};
 use ferrymq_types::{MessageDescriptor, MessageRow, MessageType, ReasonCode};
 
@@ -21,7 +21,20 @@ pub(super) fn leads_to_closed_object(
     };
     let names = opened(objects, &name.queue, name.queue_manager.as_ref());
     let sender = user(descriptor.user_identifier.trim_end());
-    is_closed(objects, &names) && check(objects, &sender, &names, &[Authority::Put].into()).is_err()
+    let is_closed = match generic_put(objects, &names) {
+        GenericPut::Open => false,
+        // Where every name has its own records, an application could put to an existing queue only through those.
+        GenericPut::NotGranted => was_missing(origin),
+        GenericPut::Closed | _ => true,
+    };
+    is_closed && check(objects, &sender, &names, &[Authority::Put].into()).is_err()
+}
+
+const fn was_missing(origin: &Origin) -> bool {
+    matches!(
+        origin.reason,
+        Some(ReasonCode::UNKNOWN_OBJECT_NAME | ReasonCode::UNKNOWN_REMOTE_Q_MGR)
+    )
 }
 
 /// Whether the origin was missing when the message failed, or has been created or may have been redirected since.
@@ -30,31 +43,32 @@ fn is_new(objects: &QueueManager, name: &ObjectName, origin: &Origin) -> bool {
     if origin.route.is_some() || origin.subscriber.is_some() && is_managed(&name.queue) {
         return false;
     }
-    let was_missing = matches!(
-        origin.reason,
-        Some(ReasonCode::UNKNOWN_OBJECT_NAME | ReasonCode::UNKNOWN_REMOTE_Q_MGR)
-    );
     let Ok(resolution) = objects.resolve_for_output(&name.queue, name.queue_manager.as_ref())
     else {
-        return was_missing;
+        return was_missing(origin);
     };
-    let is_later = |time| origin.died.is_none_or(|died| time > died);
+    let mut definitions = resolution.path;
+    if let Target::Cluster(cluster) = &resolution.target {
+        let instances = cluster.places.iter().filter_map(|it| it.queue);
+        definitions.extend(instances.map(|it| &*it.definition));
+    }
     let leaves = matches!(resolution.target, Target::Remote { .. });
-    let redirects = |step: &&&Queue| match step {
+    let redirected = definitions.iter().filter_map(|it| match it {
         // A hand-over makes the name of a former member an alias, and its queues keep their meaning.
-        Queue::Remote(alias) if alias.remote_name.is_none() => leaves,
-        Queue::Remote(_) | Queue::Alias(_) => true,
-        Queue::Local(_) | Queue::Model(_) => false,
-    };
-    let redirections = resolution.path.iter().filter(redirects);
-    match redirections.map(|it| it.base().altered).max() {
-        // The reasons above are also those of an old definition whose target was missing.
+        Queue::Remote(alias) if alias.remote_name.is_none() && !leaves => None,
+        Queue::Remote(_) | Queue::Alias(_) => Some(it.base().altered),
+        Queue::Local(_) | Queue::Model(_) => None,
+    });
+    let created = definitions.iter().filter_map(|it| match it {
+        Queue::Local(queue) if name.queue_manager.is_none() => Some(queue.created),
+        Queue::Local(_) | Queue::Remote(_) | Queue::Alias(_) | Queue::Model(_) => None,
+    });
+    let is_later = |time| origin.died.is_none_or(|died| time > died);
+    match redirected.max() {
+        // An old definition whose target was missing gives the same reasons as a missing name.
         Some(altered) => is_later(altered),
-        None => {
-            was_missing
-                || name.queue_manager.is_none()
-                    && matches!(resolution.target, Target::Local(queue) if is_later(queue.created))
-        }
+        // A further instance of a cluster queue does not make the queue new.
+        None => was_missing(origin) || created.min().is_some_and(is_later),
     }
 }
 

@@ -107,6 +107,10 @@ fn dead_letter(how: Unchecked, reason: ReasonCode, user: &str, now: (Name, Recor
         if now.1 == Records::ClosedByExactRecord {
             grant(qmgr, "OUT", applications(), &[]);
         }
+        // A user who has left closes nothing.
+        if now.1 == Records::Open {
+            grant(qmgr, "**", Entity::Principal("guest".into()), &[]);
+        }
         let payments = Entity::Principal("payments".into());
         grant(qmgr, "OUT", payments, &[Authority::Put]);
     });
@@ -144,12 +148,12 @@ fn regression_a_retry_to_a_new_closed_name_needs_the_authority_of_the_messages_u
                 for user in ["app", "payments"] {
                     let case = format!("{how:?} {reason} {name:?} {records:?} {user}");
                     let w = &mut dead_letter(how, reason, user, (name, records));
-                    let is_refused = is_new
-                        && matches!(
-                            records,
-                            Records::ClosedByExactRecord | Records::PatternRevoked
-                        )
-                        && user == "app";
+                    let is_closed = match records {
+                        Records::Open => false,
+                        Records::ClosedByExactRecord | Records::PatternRevoked => true,
+                        Records::ExactOnly => reason == unknown,
+                    };
+                    let is_refused = is_new && is_closed && user == "app";
                     let retried = operate(w, request("DLQ", MoveTo::Origin), 1, None);
                     assert_eq!(retried == 0, is_refused, "{case}");
                     let named = request("DLQ", MoveTo::Queue(queue_name("OUT")));
