@@ -3,6 +3,7 @@
 mod amqp;
 mod attributes;
 mod audit;
+mod closed_retries;
 mod defaults;
 mod explain;
 mod installation;

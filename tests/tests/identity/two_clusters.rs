@@ -276,40 +276,6 @@ fn regression_a_retry_on_a_uniform_member_reaches_no_name_that_was_closed_since(
     ours.wait_depth(1, "PRIVATE", 1);
 }
 
-#[test]
-fn regression_a_retry_does_not_reach_a_cluster_queue_that_was_closed_and_created_again() {
-    let mut ours = Installation::create("ferrymq init ours --uniform", 2);
-    ours.start();
-    let define = "DEFINE QLOCAL(PAY) UNIFORM(NO) CLUSTER(UNIFORM) BOTHRESH(1)";
-    ours.mqsc(1, define);
-    ours.app("put PAY forged --persistent -m QM1");
-    ours.app("get PAY --rollback -m QM1");
-    ours.wait_depth(1, DEAD, 1);
-    let close = "SET AUTHREC PROFILE(PAY) OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(NONE)";
-    ours.mqsc(1, &format!("DELETE QLOCAL(PAY)\n{close}\n{define}"));
-    let retry = ["dlq", "retry", DEAD, "--all", "-m", "QM1"];
-    assert_has(&text(&ours.run_as("admin", &retry).stdout), "2035");
-    ours.wait_depth(1, DEAD, 1);
-}
-
-#[test]
-fn a_publication_for_a_defined_subscription_is_retried_to_its_closed_destination() {
-    let mut ours = Installation::create("ferrymq init ours", 1);
-    ours.start();
-    ours.mqsc(
-        1,
-        "SET AUTHREC PROFILE(FEED) OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(NONE)
-         DEFINE QLOCAL(COPIES)
-         DEFINE QALIAS(FEED) TARGET(COPIES) PUT(DISABLED)
-         DEFINE SUB(FEED) TOPICSTR('news') DEST(FEED)",
-    );
-    ours.app("pub news hello --persistent");
-    ours.wait_depth(1, DEAD, 1);
-    ours.mqsc(1, "ALTER QALIAS(FEED) PUT(ENABLED)");
-    ours.admin(&format!("dlq retry {DEAD} --all"));
-    assert_eq!(ours.app("get COPIES"), "hello");
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn regression_a_partner_with_one_of_our_names_gets_its_retries_and_causes_a_warning() {
     let mut ours = Installation::create("ferrymq init ours", 2);

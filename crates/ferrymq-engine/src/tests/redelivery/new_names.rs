@@ -14,6 +14,9 @@ use super::*;
 use crate::tests::harness::{alias, channel_name, local, remote};
 use crate::{DeadLetterRequest, MoveTo};
 
+/// What a descriptor holds of the user `payments-service`.
+const CUT_NAME: &str = "payments-ser";
+
 /// Why there is no check to repeat.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Unchecked {
@@ -111,8 +114,14 @@ fn dead_letter(how: Unchecked, reason: ReasonCode, user: &str, now: (Name, Recor
         if now.1 == Records::Open {
             grant(qmgr, "**", Entity::Principal("guest".into()), &[]);
         }
-        let payments = Entity::Principal("payments".into());
-        grant(qmgr, "OUT", payments, &[Authority::Put]);
+        for user in ["payments", CUT_NAME] {
+            grant(
+                qmgr,
+                "OUT",
+                Entity::Principal(user.into()),
+                &[Authority::Put],
+            );
+        }
     });
     w
 }
@@ -145,7 +154,7 @@ fn regression_a_retry_to_a_new_closed_name_needs_the_authority_of_the_messages_u
     for how in ways {
         for (reason, name, is_new) in names {
             for records in all_records {
-                for user in ["app", "payments"] {
+                for user in ["app", "payments", CUT_NAME] {
                     let case = format!("{how:?} {reason} {name:?} {records:?} {user}");
                     let w = &mut dead_letter(how, reason, user, (name, records));
                     let is_closed = match records {
@@ -153,7 +162,7 @@ fn regression_a_retry_to_a_new_closed_name_needs_the_authority_of_the_messages_u
                         Records::ClosedByExactRecord | Records::PatternRevoked => true,
                         Records::ExactOnly => reason == unknown,
                     };
-                    let is_refused = is_new && is_closed && user == "app";
+                    let is_refused = is_new && is_closed && user != "payments";
                     let retried = operate(w, request("DLQ", MoveTo::Origin), 1, None);
                     assert_eq!(retried == 0, is_refused, "{case}");
                     let named = request("DLQ", MoveTo::Queue(queue_name("OUT")));

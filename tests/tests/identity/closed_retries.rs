@@ -1,0 +1,102 @@
+//! Retries to closed names, where no receiver's authority check can be repeated.
+
+use ferrymq_tests::command_line::{assert_has, text};
+
+use super::installation::Installation;
+
+const DEAD: &str = "DEAD.LETTER.QUEUE";
+
+/// Only the group `Applications` may put to the queue, so the user `app` has no record of its own.
+fn close_to_channels(queue: &str) -> String {
+    format!("SET AUTHREC PROFILE({queue}) OBJTYPE(QUEUE) PRINCIPAL('ferrymq-mca') AUTHADD(NONE)")
+}
+
+fn retry(at: &Installation, queue: &str, member: &str) -> String {
+    let output = at.run_as("admin", &["dlq", "retry", queue, "--all", "-m", member]);
+    text(&output.stdout)
+}
+
+#[test]
+fn regression_a_retry_does_not_reach_a_cluster_queue_that_was_closed_and_created_again() {
+    let mut ours = Installation::create("ferrymq init ours --uniform", 2);
+    ours.start();
+    let define = "DEFINE QLOCAL(PAY) UNIFORM(NO) CLUSTER(UNIFORM) BOTHRESH(1)";
+    ours.mqsc(1, define);
+    ours.app("put PAY forged --persistent -m QM1");
+    ours.app("get PAY --rollback -m QM1");
+    ours.wait_depth(1, DEAD, 1);
+    let close = "SET AUTHREC PROFILE(PAY) OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(NONE)";
+    ours.mqsc(1, &format!("DELETE QLOCAL(PAY)\n{close}\n{define}"));
+    assert_has(&retry(&ours, DEAD, "QM1"), "2035");
+    ours.wait_depth(1, DEAD, 1);
+}
+
+#[test]
+fn a_publication_for_a_defined_subscription_is_retried_to_its_closed_destination() {
+    let mut ours = Installation::create("ferrymq init ours", 1);
+    ours.start();
+    ours.mqsc(
+        1,
+        "SET AUTHREC PROFILE(FEED) OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(NONE)
+         DEFINE QLOCAL(COPIES)
+         DEFINE QALIAS(FEED) TARGET(COPIES) PUT(DISABLED)
+         DEFINE SUB(FEED) TOPICSTR('news') DEST(FEED)",
+    );
+    ours.app("pub news hello --persistent");
+    ours.wait_depth(1, DEAD, 1);
+    ours.mqsc(1, "ALTER QALIAS(FEED) PUT(ENABLED)");
+    ours.admin(&format!("dlq retry {DEAD} --all"));
+    assert_eq!(ours.app("get COPIES"), "hello");
+}
+
+#[test]
+fn regression_a_retry_from_another_member_reaches_only_a_closed_queue_that_has_not_changed() {
+    let mut ours = Installation::create("ferrymq init ours --uniform", 2);
+    ours.start();
+    ours.mqsc(2, "DEFINE QLOCAL(CENTRAL) UNIFORM(NO) USAGE(DLQ)");
+    ours.mqsc(
+        1,
+        "DEFINE QREMOTE(CENTRAL) UNIFORM(NO) RNAME(CENTRAL) RQMNAME(QM2)",
+    );
+    let replacements = [
+        ("KEPT", ""),
+        ("SHARED", "DEFINE QLOCAL(SHARED)"),
+        ("OWN", "DEFINE QLOCAL(OWN) UNIFORM(NO)"),
+        ("OTHER", "DEFINE QALIAS(OTHER) TARGET(KEPT)"),
+    ];
+    for (count, (queue, replacement)) in (1..).zip(replacements) {
+        let define = format!("DEFINE QLOCAL({queue}) BOTHRESH(1) BOQNAME(CENTRAL)");
+        ours.mqsc(1, &define);
+        ours.app(&format!("put {queue} {queue} --persistent -m QM1"));
+        ours.app(&format!("get {queue} --rollback -m QM1"));
+        ours.wait_depth(2, "CENTRAL", count);
+        if !replacement.is_empty() {
+            ours.mqsc(1, &format!("DELETE QLOCAL({queue})\n{replacement}"));
+        }
+        ours.mqsc(1, &close_to_channels(queue));
+    }
+    // QM2 has applied the commands above once its own is done.
+    ours.mqsc(2, "ALTER QLOCAL(CENTRAL) DESCR('All failures')");
+    assert_has(&retry(&ours, "CENTRAL", "QM2"), "Moved 1 of 4");
+    assert_eq!(ours.app("get KEPT --wait 60s -m QM1"), "KEPT");
+}
+
+#[test]
+fn regression_a_member_that_joined_after_the_failure_retries_to_a_closed_queue() {
+    let mut ours = Installation::create("ferrymq init ours --uniform", 2);
+    // The channels of a deleted member are closed.
+    ours.expect_logged(&["FMQ9410W"]);
+    ours.start();
+    ours.mqsc(1, &close_to_channels("PAY"));
+    ours.mqsc(
+        1,
+        "DEFINE QLOCAL(PAY.BACKOUT)\nDEFINE QLOCAL(PAY) BOTHRESH(1) BOQNAME(PAY.BACKOUT)",
+    );
+    ours.app("put PAY payment --persistent -m QM2");
+    ours.app("get PAY --rollback -m QM2");
+    ours.wait_depth(2, "PAY.BACKOUT", 1);
+    ours.admin("qmgr create QM3 -m QM1");
+    ours.admin("qmgr delete QM2 --hand-over -m QM1");
+    ours.admin("qmgr delete QM1 --hand-over -m QM3");
+    assert_has(&retry(&ours, "PAY.BACKOUT", "QM3"), "Moved 1 of 1");
+}
