@@ -60,12 +60,15 @@ fn regression_a_retry_from_another_member_reaches_only_a_closed_queue_that_has_n
     );
     let replacements = [
         ("KEPT", ""),
+        ("LATER", ""),
         ("SHARED", "DEFINE QLOCAL(SHARED)"),
         ("OWN", "DEFINE QLOCAL(OWN) UNIFORM(NO)"),
         ("OTHER", "DEFINE QALIAS(OTHER) TARGET(KEPT)"),
     ];
     for (count, (queue, replacement)) in (1..).zip(replacements) {
-        let define = format!("DEFINE QLOCAL({queue}) BOTHRESH(1) BOQNAME(CENTRAL)");
+        let shared = if queue == "LATER" { "NO" } else { "YES" };
+        let define =
+            format!("DEFINE QLOCAL({queue}) UNIFORM({shared}) BOTHRESH(1) BOQNAME(CENTRAL)");
         ours.mqsc(1, &define);
         ours.app(&format!("put {queue} {queue} --persistent -m QM1"));
         ours.app(&format!("get {queue} --rollback -m QM1"));
@@ -75,10 +78,18 @@ fn regression_a_retry_from_another_member_reaches_only_a_closed_queue_that_has_n
         }
         ours.mqsc(1, &close_to_channels(queue));
     }
+    ours.mqsc(1, "ALTER QLOCAL(LATER) UNIFORM(YES)");
     // QM2 has applied the commands above once its own is done.
     ours.mqsc(2, "ALTER QLOCAL(CENTRAL) DESCR('All failures')");
-    assert_has(&retry(&ours, "CENTRAL", "QM2"), "Moved 1 of 4");
-    assert_eq!(ours.app("get KEPT --wait 60s -m QM1"), "KEPT");
+    assert_has(&retry(&ours, "CENTRAL", "QM2"), "Moved 2 of 5");
+    for queue in ["KEPT", "LATER"] {
+        assert_eq!(ours.app(&format!("get {queue} --wait 60s -m QM1")), queue);
+    }
+
+    // The manual's way for an administrator.
+    ours.mqsc(2, "DEFINE QREMOTE(VIA) UNIFORM(NO) RNAME(OWN) RQMNAME(QM1)");
+    ours.admin("dlq move CENTRAL VIA --origin OWN -m QM2");
+    ours.wait_depth(1, "OWN", 1);
 }
 
 #[test]
@@ -99,4 +110,21 @@ fn regression_a_member_that_joined_after_the_failure_retries_to_a_closed_queue()
     ours.admin("qmgr delete QM2 --hand-over -m QM1");
     ours.admin("qmgr delete QM1 --hand-over -m QM3");
     assert_has(&retry(&ours, "PAY.BACKOUT", "QM3"), "Moved 1 of 1");
+}
+
+#[test]
+fn regression_a_member_that_rejoins_with_the_former_queue_knows_that_it_was_replaced() {
+    let mut ours = Installation::create("ferrymq init ours --uniform", 2);
+    ours.expect_logged(&["FMQ9410W"]);
+    ours.start();
+    let define = "DEFINE QLOCAL(PAY) BOTHRESH(1)";
+    ours.mqsc(1, define);
+    ours.app("put PAY forged --persistent -m QM2");
+    ours.app("get PAY --rollback -m QM2");
+    ours.wait_depth(2, DEAD, 1);
+    ours.mqsc(2, "ALTER QMGR UNICLUS('')");
+    let close = close_to_channels("PAY");
+    ours.mqsc(1, &format!("DELETE QLOCAL(PAY)\n{define}\n{close}"));
+    ours.mqsc(2, "ALTER QMGR UNICLUS(UNIFORM)");
+    assert_has(&retry(&ours, DEAD, "QM2"), "2035");
 }

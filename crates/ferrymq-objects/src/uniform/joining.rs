@@ -2,14 +2,11 @@
 //!
 //! It gets what it lacks, and what it has only as a default. Nothing that an operator chose is overwritten: a difference refuses the join.
 
-use std::sync::Arc;
-
 use ferrymq_types::ObjectId;
 
 use super::objects::Settings;
 use super::sharing::Sharing;
 use super::{OWN_ATTRIBUTES, UNIFORM, word};
-use crate::object::Object as _;
 use crate::table::Tabled;
 use crate::{
     Action, Applied, Attributes, ChannelRule, CommandError, DefinitionKey, DeleteKind, ObjectClass,
@@ -116,28 +113,10 @@ impl Sharing<'_> {
             }
             self.perform(&sides.joiner.attributes.name, shared.definition())?;
         }
-        self.take_queue_times(sides);
+        for shared in Settings::all(sides.member).filter(|it| !it.is_own()) {
+            self.inherit_times(&shared, sides.member, sides.joiner);
+        }
         Ok(())
-    }
-
-    /// The copy of a shared queue is as old as the original. A retry compares these times with that of a message's failure, and
-    /// dead letters move between members.
-    fn take_queue_times(&mut self, sides: Sides<'_>) {
-        if self.definitions.command_version < crate::Command::VERSION_OF_SHARED_TIMES {
-            return;
-        }
-        let members = &mut self.definitions.queue_managers;
-        let Some(joiner) = members.get_mut(&sides.joiner.attributes.name) else {
-            return;
-        };
-        let queues = &mut Arc::make_mut(joiner).queues;
-        for (name, original) in &sides.member.queues {
-            if !sides.joiner.queues.contains_key(name)
-                && let Some(copy) = queues.get_mut(name)
-            {
-                copy.set_times(original.created(), original.base().altered);
-            }
-        }
     }
 
     /// Shares the objects that only the joiner has.

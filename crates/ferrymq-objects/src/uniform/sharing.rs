@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use ferrymq_types::{ClusterName, QueueManagerName};
+use ferrymq_types::{ClusterName, QueueManagerName, QueueName};
 
 use super::objects::Settings;
 use super::{OWN_ATTRIBUTES, refused};
+use crate::object::Object as _;
 use crate::{
     Action, Applied, Attributes, Command, CommandError, DefinitionKey, Definitions, QueueManager,
 };
@@ -152,7 +153,39 @@ impl Sharing<'_> {
                 )));
             }
         }
-        self.perform_on_others(&object.definition())
+        let owner = self.definitions.member(&self.command.queue_manager)?;
+        let others = self.others();
+        self.perform_on_others(&object.definition())?;
+        for other in others {
+            self.inherit_times(object, &owner, &other);
+        }
+        Ok(())
+    }
+
+    /// Gives a member's copy of a shared queue the times of `owner`'s, or those of the namesake that it had `before` if they are
+    /// later. A retry compares them with the time of a message's failure, and dead letters move between members.
+    pub(super) fn inherit_times(
+        &mut self,
+        object: &Settings,
+        owner: &QueueManager,
+        before: &QueueManager,
+    ) {
+        if self.definitions.command_version >= Command::VERSION_OF_SHARED_TIMES
+            && object.kind.is_queue()
+            && let Ok(name) = QueueName::new(&object.name)
+            && let Some(original) = owner.queues.get(&name)
+            && let Some(member) = self
+                .definitions
+                .queue_managers
+                .get_mut(&before.attributes.name)
+            && let Some(copy) = Arc::make_mut(member).queues.get_mut(&name)
+        {
+            let former = before.queues.get(&name).unwrap_or(original);
+            copy.set_times(
+                original.created().max(former.created()),
+                original.base().altered.max(former.base().altered),
+            );
+        }
     }
 
     /// The automatic receiver goes, so that no member sends to it any more. The shared definitions stay as its own.
