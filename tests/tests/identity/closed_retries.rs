@@ -27,7 +27,10 @@ fn regression_a_retry_does_not_reach_a_cluster_queue_that_was_closed_and_created
     ours.wait_depth(1, DEAD, 1);
     let close = "SET AUTHREC PROFILE(PAY) OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(NONE)";
     ours.mqsc(1, &format!("DELETE QLOCAL(PAY)\n{close}\n{define}"));
-    assert_has(&retry(&ours, DEAD, "QM1"), "2035");
+    assert_has(
+        &retry(&ours, DEAD, "QM1"),
+        "refused with MQRC_NOT_AUTHORIZED",
+    );
     ours.wait_depth(1, DEAD, 1);
 }
 
@@ -126,5 +129,9 @@ fn regression_a_member_that_rejoins_with_the_former_queue_knows_that_it_was_repl
     let close = close_to_channels("PAY");
     ours.mqsc(1, &format!("DELETE QLOCAL(PAY)\n{define}\n{close}"));
     ours.mqsc(2, "ALTER QMGR UNICLUS(UNIFORM)");
-    assert_has(&retry(&ours, DEAD, "QM2"), "2035");
+    assert_has(
+        &retry(&ours, DEAD, "QM2"),
+        "refused with MQRC_NOT_AUTHORIZED",
+    );
+    ours.wait_depth(2, DEAD, 1);
 }

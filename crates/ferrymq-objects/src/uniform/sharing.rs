@@ -8,7 +8,8 @@ use super::objects::Settings;
 use super::{OWN_ATTRIBUTES, refused};
 use crate::object::Object as _;
 use crate::{
-    Action, Applied, Attributes, Command, CommandError, DefinitionKey, Definitions, QueueManager,
+    Action, Applied, Attributes, Command, CommandError, DefinitionKey, Definitions, Queue,
+    QueueManager,
 };
 
 /// The changes that one command makes to several queue managers.
@@ -174,6 +175,8 @@ impl Sharing<'_> {
             && object.kind.is_queue()
             && let Ok(name) = QueueName::new(&object.name)
             && let Some(original) = owner.queues.get(&name)
+            // An upgrade recognises an unaltered system model by its time.
+            && !matches!(original, Queue::Model(_))
             && let Some(member) = self
                 .definitions
                 .queue_managers
