@@ -5,15 +5,12 @@ use std::collections::BTreeSet;
 
 use ferrymq_authority::{entity_rights, records_decide};
 use ferrymq_objects::{
-    Action, Authority, AuthorityObject, AuthorityProfile, Entity, KeptKind, KeptObject, ObjectKind,
-    Queue, QueueManager, Target, quote,
+    Action, Authority, AuthorityObject, AuthorityProfile, BASE_TOPIC, Entity, KeptKind, KeptObject,
+    ObjectKind, Queue, QueueManager, Target, quote,
 };
 use ferrymq_types::{QueueManagerName, QueueName};
 
 use crate::access_text::{describe, set_record};
-
-/// `PUB` on this object applies to every topic, whatever the records of the others.
-const ROOT_TOPIC: &str = "SYSTEM.BASE.TOPIC";
 
 /// A warning, with its remedy, for each user or group to which a broad record opens such a definition.
 pub(crate) fn detours(objects: &QueueManager) -> Vec<String> {
@@ -99,8 +96,9 @@ fn through_subscription(
     };
     let mut warnings = Vec::new();
     for (target, entity) in restricted_targets(objects, &queue, named.as_ref(), only) {
+        // `PUB` on this object applies to every topic, whatever the records of the others.
         let (profiles, allowed) =
-            entity_rights(objects, entity, AuthorityObject::Topic, ROOT_TOPIC);
+            entity_rights(objects, entity, AuthorityObject::Topic, BASE_TOPIC);
         if let Some(profile) = profiles.first()
             && allowed.contains(&Authority::Publish)
         {
@@ -135,8 +133,8 @@ fn restricted_targets<'a>(
         Ok(Target::Cluster(cluster)) => {
             let members = cluster.places.iter().map(|it| &it.member.queue_manager);
             // `RQMNAME` records do not apply to the members of a uniform cluster.
-            let is_peer = |name: &&_| objects.uniform_peers().any(|it| it.queue_manager == **name);
-            members.filter(|it| !is_peer(it)).cloned().collect()
+            let outsiders = members.filter(|it| !objects.is_uniform_peer(it));
+            outsiders.cloned().collect()
         }
         Ok(Target::Local(_)) => BTreeSet::new(),
         // Its transmission queue may be defined later.
