@@ -656,6 +656,7 @@ impl EngineThread {
     }
 
     fn release(&mut self, progress: Progress) {
+        ferrymq_store::crash_point("engine.before_reply");
         match progress {
             Progress::Durable(position) => self.gate.committed(position),
             Progress::Proved(ticket) => self.gate.proved(ticket),
@@ -664,6 +665,7 @@ impl EngineThread {
             self.leave(held);
         }
         self.wake_sessions();
+        ferrymq_store::crash_point("engine.after_reply");
     }
 
     /// Submits what the batch changed and makes it durable, here or beside. Returns a job that should share the sync instead.
@@ -690,9 +692,7 @@ impl EngineThread {
         // The network must not wait for a slow disk.
         let is_awaited = self.polling.is_borrower() && local.is_sync_slow();
         if let Some(progress) = local.sync(|| is_awaited || !self.jobs.is_empty())? {
-            ferrymq_store::crash_point("engine.before_reply");
             self.release(progress);
-            ferrymq_store::crash_point("engine.after_reply");
         }
         Ok(None)
     }
