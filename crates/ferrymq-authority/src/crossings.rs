@@ -1,5 +1,5 @@
-//! Where a put arrives on other members of a uniform cluster. Their automatic channels check no authority, so the member that
-//! accepts the put checks for them.
+//! Where a put arrives on other members of a uniform cluster. Their automatic channels have no user to check, so the member
+//! that accepts the put checks for them.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

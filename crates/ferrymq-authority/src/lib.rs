@@ -18,6 +18,7 @@ mod parse;
 mod pattern;
 mod precedence;
 mod profiles;
+mod putter;
 mod queue_profiles;
 mod review;
 mod rights;
@@ -39,10 +40,11 @@ pub use parse::{PATTERN_LENGTH_MAX, PatternError, PatternErrorKind, parse_distin
 pub use pattern::{MismatchKind, PeerMismatch, PeerPattern, serial_text};
 pub use precedence::{compare_channel_profiles, compare_rules, takes_precedence};
 pub use profiles::compare_profiles;
+pub use putter::Putter;
 pub use review::{blocks_partners_of, check_rule_change, review_records};
 pub use rights::{
-    EVERYBODY, GenericPut, Grant, ObjectName, Refusal, User, check, entity_rights, generic_put,
-    grants, opened, records_decide, rights,
+    EVERYBODY, Grant, ObjectName, Refusal, User, check, entity_rights, grants, is_open_by_patterns,
+    opened, records_decide, rights,
 };
 pub use roles::{Permission, Role};
 pub use routes::{

@@ -180,30 +180,18 @@ pub fn rights(
         .collect()
 }
 
-/// What the generic profiles say about puts to a name. They are what lets an application use a name before its object exists.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum GenericPut {
-    /// A group may put through a pattern, and so may everybody else to whom a pattern grants it.
-    Open,
-    /// A more specific record overrides a pattern's `PUT`, or no group has it and a pattern's record is empty, as after `AUTHRMV(ALL)`.
-    Closed,
-    /// No pattern lets a group put. One may have done so earlier.
-    NotGranted,
-}
-
-/// How generic profiles apply to puts to an object, which any one of `names` decides.
+/// Whether a group may put to an object through a generic profile, and so may everybody else to whom one grants it.
+/// Any one of `names` decides.
 #[must_use]
-pub fn generic_put(queue_manager: &QueueManager, names: &[ObjectName]) -> GenericPut {
+pub fn is_open_by_patterns(queue_manager: &QueueManager, names: &[ObjectName]) -> bool {
     let patterns = queue_manager.authorities.iter().filter(|(profile, _)| {
         let covers =
             |(object, name): &ObjectName| profile.object() == *object && covers(profile, name);
         profile.is_generic() && names.first().is_some_and(covers)
     });
-    let records = Vec::from_iter(patterns.flat_map(|(_, records)| records));
-    let granted: BTreeSet<&Entity> = records
-        .iter()
-        .filter_map(|(entity, allowed)| allowed.contains(&Authority::Put).then_some(*entity))
+    let granted: BTreeSet<&Entity> = patterns
+        .flat_map(|(_, records)| records)
+        .filter_map(|(entity, allowed)| allowed.contains(&Authority::Put).then_some(entity))
         .collect();
     let may_put = |entity: &&Entity| {
         names.iter().any(|(object, name)| {
@@ -211,15 +199,7 @@ pub fn generic_put(queue_manager: &QueueManager, names: &[ObjectName]) -> Generi
             allowed.contains(&Authority::Put)
         })
     };
-    if !granted.iter().all(may_put) {
-        GenericPut::Closed
-    } else if granted.iter().any(|it| matches!(it, Entity::Group(_))) {
-        GenericPut::Open
-    } else if records.iter().any(|(_, allowed)| allowed.is_empty()) {
-        GenericPut::Closed
-    } else {
-        GenericPut::NotGranted
-    }
+    granted.iter().any(|it| matches!(it, Entity::Group(_))) && granted.iter().all(may_put)
 }
 
 /// The profile `**` does not grant these for a [reply queue](is_reply_queue), because earlier releases of `ferrymq init` gave it to

@@ -102,7 +102,7 @@ pub(crate) struct IdAliases {
 
 impl IdAliases {
     fn of(descriptor: &MessageDescriptor, correlation: u32) -> Self {
-        if descriptor.properties.is_empty() {
+        if descriptor.properties.length() == 0 {
             return Self::default();
         }
         let message_id =

@@ -30,6 +30,7 @@ mod limits;
 mod ordered;
 mod packed;
 mod queues;
+mod redefinitions;
 mod redistribution;
 mod requests;
 mod routes;

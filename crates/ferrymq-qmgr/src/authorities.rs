@@ -7,11 +7,11 @@ mod further_queues;
 mod receiver;
 mod subscription_labels;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use ferrymq_authority::{
-    Addressed, ObjectName, PUBLICATIONS, Refusal, Unenforceable, User, check_queue_enforceable,
-    opened, records_decide, topic_of_alias,
+    Addressed, ObjectName, PUBLICATIONS, Putter, Refusal, Unenforceable, User,
+    check_queue_enforceable, opened, records_decide, topic_of_alias,
 };
 use ferrymq_engine::Failure;
 use ferrymq_objects::{
@@ -19,7 +19,7 @@ use ferrymq_objects::{
 };
 use ferrymq_types::{
     ApplicationType, CompletionCode, MessageDescriptor, PCF_COMMAND_QUEUE_MANAGER_EVENT,
-    PcfMessage, PcfParameter, QueueName, ReasonCode, TopicString,
+    PcfMessage, PcfParameter, Properties, QueueName, ReasonCode, TopicString,
 };
 use tracing::warn;
 
@@ -90,6 +90,7 @@ pub(crate) struct Asker {
     /// `None` where no caller stands behind it, as in `auth explain`.
     actor: Option<Actor>,
     allowed: AllowedOpens,
+    putter: OnceLock<Putter>,
 }
 
 /// What only administrators may do with messages where no records decide.
@@ -108,6 +109,15 @@ impl Asker {
             access,
             actor,
             allowed: AllowedOpens::default(),
+            putter: OnceLock::new(),
+        }
+    }
+
+    /// Records the user in a message that it puts, if authority records decide.
+    pub(crate) fn record_putter(&self, objects: &QueueManager, properties: &mut Properties) {
+        if records_decide(objects) {
+            let putter = self.putter.get_or_init(|| Putter::new(objects, &self.user));
+            putter.record_in(properties);
         }
     }
 

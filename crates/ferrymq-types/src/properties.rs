@@ -242,11 +242,7 @@ impl Properties {
             name: name.to_owned(),
             value,
         });
-        let mut changed = Self::new(others.chain(new).collect())?;
-        for (key, value) in self.iter_internal() {
-            changed.set_internal(key, value.clone());
-        }
-        Ok(changed)
+        self.replaced(others.chain(new).collect())
     }
 
     /// Why [`Properties::new`] would refuse these names with 2442: a sentence with the name and the rule.

@@ -6,9 +6,8 @@ use super::installation::Installation;
 
 const DEAD: &str = "DEAD.LETTER.QUEUE";
 
-/// Only the group `Applications` may put to the queue, so the user `app` has no record of its own.
-fn close_to_channels(queue: &str) -> String {
-    format!("SET AUTHREC PROFILE({queue}) OBJTYPE(QUEUE) PRINCIPAL('ferrymq-mca') AUTHADD(NONE)")
+fn close(queue: &str) -> String {
+    format!("SET AUTHREC PROFILE({queue}) OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(NONE)")
 }
 
 fn retry(at: &Installation, queue: &str, member: &str) -> String {
@@ -25,7 +24,7 @@ fn regression_a_retry_does_not_reach_a_cluster_queue_that_was_closed_and_created
     ours.app("put PAY forged --persistent -m QM1");
     ours.app("get PAY --rollback -m QM1");
     ours.wait_depth(1, DEAD, 1);
-    let close = "SET AUTHREC PROFILE(PAY) OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(NONE)";
+    let close = close("PAY");
     ours.mqsc(1, &format!("DELETE QLOCAL(PAY)\n{close}\n{define}"));
     assert_has(
         &retry(&ours, DEAD, "QM1"),
@@ -79,14 +78,15 @@ fn regression_a_retry_from_another_member_reaches_only_a_closed_queue_that_has_n
         if !replacement.is_empty() {
             ours.mqsc(1, &format!("DELETE QLOCAL({queue})\n{replacement}"));
         }
-        ours.mqsc(1, &close_to_channels(queue));
+        ours.mqsc(1, &close(queue));
     }
     ours.mqsc(1, "ALTER QLOCAL(LATER) UNIFORM(YES)");
     // QM2 has applied the commands above once its own is done.
     ours.mqsc(2, "ALTER QLOCAL(CENTRAL) DESCR('All failures')");
     assert_has(&retry(&ours, "CENTRAL", "QM2"), "Moved 2 of 5");
     for queue in ["KEPT", "LATER"] {
-        assert_eq!(ours.app(&format!("get {queue} --wait 60s -m QM1")), queue);
+        let got = ours.admin(&format!("get {queue} --wait 60s -m QM1"));
+        assert_eq!(got, queue);
     }
 
     // The manual's way for an administrator.
@@ -101,7 +101,6 @@ fn regression_a_member_that_joined_after_the_failure_retries_to_a_closed_queue()
     // The channels of a deleted member are closed.
     ours.expect_logged(&["FMQ9410W"]);
     ours.start();
-    ours.mqsc(1, &close_to_channels("PAY"));
     ours.mqsc(
         1,
         "DEFINE QLOCAL(PAY.BACKOUT)\nDEFINE QLOCAL(PAY) BOTHRESH(1) BOQNAME(PAY.BACKOUT)",
@@ -109,6 +108,7 @@ fn regression_a_member_that_joined_after_the_failure_retries_to_a_closed_queue()
     ours.app("put PAY payment --persistent -m QM2");
     ours.app("get PAY --rollback -m QM2");
     ours.wait_depth(2, "PAY.BACKOUT", 1);
+    ours.mqsc(1, &close("PAY"));
     ours.admin("qmgr create QM3 -m QM1");
     ours.admin("qmgr delete QM2 --hand-over -m QM1");
     ours.admin("qmgr delete QM1 --hand-over -m QM3");
@@ -126,7 +126,7 @@ fn regression_a_member_that_rejoins_with_the_former_queue_knows_that_it_was_repl
     ours.app("get PAY --rollback -m QM2");
     ours.wait_depth(2, DEAD, 1);
     ours.mqsc(2, "ALTER QMGR UNICLUS('')");
-    let close = close_to_channels("PAY");
+    let close = close("PAY");
     ours.mqsc(1, &format!("DELETE QLOCAL(PAY)\n{define}\n{close}"));
     ours.mqsc(2, "ALTER QMGR UNICLUS(UNIFORM)");
     assert_has(

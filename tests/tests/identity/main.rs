@@ -7,6 +7,7 @@ mod closed_retries;
 mod defaults;
 mod explain;
 mod installation;
+mod late_names;
 mod manual;
 mod partner;
 mod precedence;

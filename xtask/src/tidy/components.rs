@@ -144,6 +144,7 @@ const ENGINE_ORDER: &[&str] = &[
     "limits",
     "api",
     "entry",
+    "redefinitions",
     // Components.
     "catalog",
     "journal",

@@ -7,9 +7,12 @@ use ferrymq_objects::{
     Action, Attributes, Authority, AuthorityChange, AuthorityObject, AuthorityProfile, Command,
     Definitions, Entity, ObjectKind, QUEUE_MANAGER_PROFILE, QueueManager,
 };
-use ferrymq_types::{AttributeValue, QueueManagerId, QueueManagerName, QueueName, Timestamp};
+use ferrymq_types::{
+    AttributeValue, InternalProperty, Properties, QueueManagerId, QueueManagerName, QueueName,
+    Timestamp,
+};
 
-use crate::{User, check, opened, records_decide, rights};
+use crate::{Putter, User, check, opened, records_decide, rights};
 
 /// A queue manager that commands were run on.
 struct Bench {
@@ -87,6 +90,37 @@ fn user(text: &str) -> User {
         name: name.to_owned(),
         groups: groups.map(str::to_owned).collect(),
         administrator: name == "admin",
+    }
+}
+
+#[test]
+fn a_message_keeps_the_groups_that_count_and_no_name_passes_for_another() {
+    let mut bench = Bench::new();
+    bench.record("QUEUE PAY GROUP(Payments) PUT");
+    bench.record("QUEUE PAY PRINCIPAL(app) PUT");
+    let many = Vec::from_iter((0..200).map(|n| format!("Directory-group-{n}"))).join(",");
+    let long = "x".repeat(300);
+    let users = [
+        ("admin".to_owned(), true),
+        ("app".to_owned(), true),
+        ("app2".to_owned(), false),
+        (format!("app{long} Others"), false),
+        (format!("{long} app"), false),
+        (format!("{long} Payments"), true),
+        (format!("other {many}"), false),
+        (format!("other {many},Payments"), true),
+        (
+            "other Others\u{8}Payments,Others\0Payments".to_owned(),
+            false,
+        ),
+    ];
+    for (text, may_put) in users {
+        let mut properties = Properties::NONE;
+        Putter::new(bench.objects(), &user(&text)).record_in(&mut properties);
+        assert!(properties.internal(InternalProperty::Putter).unwrap().len() <= 256);
+        let name = (&QueueName::new("PAY").unwrap(), None);
+        let putter = Putter::of(&properties).unwrap();
+        assert_eq!(putter.may_reach(bench.objects(), name), may_put, "{text}");
     }
 }
 

@@ -4,8 +4,8 @@ use core::time::Duration;
 
 use ferrymq_engine::{Reply, Request, Transmission};
 use ferrymq_types::{
-    Message, MessageDescriptor, Persistence, ReasonCode, Timestamp, TransmissionHeader,
-    UnitOfWorkId,
+    InternalProperty, Message, MessageDescriptor, Persistence, ReasonCode, Timestamp,
+    TransmissionHeader, UnitOfWorkId,
 };
 
 use super::conversion::converted;
@@ -321,7 +321,7 @@ impl SenderMca {
         if self.config.channel.converts() && !is_moving(&transmission.message) {
             outgoing = outgoing.and_then(converted);
         }
-        let outgoing = match outgoing {
+        let mut outgoing = match outgoing {
             Ok(outgoing) => outgoing,
             Err(reason) => {
                 let place = SenderPlace::BeforeSending;
@@ -329,6 +329,12 @@ impl SenderMca {
                 return;
             }
         };
+        if !self.config.channel.base.is_automatic() {
+            // Any other receiver checks a user of its own, and may be of a release that refuses these.
+            let properties = &mut outgoing.message.descriptor.properties;
+            properties.take_internal(InternalProperty::Putter);
+            properties.take_internal(InternalProperty::NamedDestination);
+        }
         let length = u64::try_from(outgoing.message.data_length()).unwrap_or(u64::MAX);
         if length > u64::from(length_max) {
             let reason = ReasonCode::MSG_TOO_BIG_FOR_CHANNEL;

@@ -475,3 +475,26 @@ fn the_expiry_is_that_of_the_message_on_the_transmission_queue() {
     pair.settle();
     assert_eq!(pair.to.puts[0].descriptor.expires_at, Some(due));
 }
+
+#[test]
+fn only_an_automatic_channel_sends_the_putter() {
+    use ferrymq_objects::AttributeValue;
+    use ferrymq_types::InternalProperty;
+
+    let keys = [InternalProperty::Putter, InternalProperty::NamedDestination];
+    for is_automatic in [false, true] {
+        let mut sender = sender_config();
+        let mark = is_automatic.then(|| ("UNIFORM", AttributeValue::Word("YES".to_owned())));
+        sender.channel.base.kept = mark.into_iter().collect();
+        let mut pair = Pair::running_with(sender, receiver_config());
+        let mut sent = message("m", PERSISTENT);
+        for key in keys {
+            sent.descriptor.properties.set_internal(key, "x".into());
+        }
+        pair.from.put_message(super::transmitted(sent, "Q"));
+        pair.settle();
+        let arrived = &pair.to.puts[0].descriptor.properties;
+        let has = keys.map(|key| arrived.internal(key).is_some());
+        assert_eq!(has, [is_automatic; 2]);
+    }
+}

@@ -18,7 +18,8 @@ use ferrymq_objects::{
     changed_keys,
 };
 use ferrymq_types::{
-    FailureRecord, HOPS_MAX, Intervention, ObjectId, Properties, QueueName, ReasonCode,
+    FailureRecord, HOPS_MAX, InternalProperty, Intervention, ObjectId, Properties, QueueName,
+    ReasonCode,
 };
 
 use crate::api::Failure;
@@ -158,6 +159,14 @@ impl Catalog {
     pub(crate) fn set_destination(&self, properties: &mut Properties, queue: &QueueName) {
         if self.command_version >= Command::VERSION_OF_FULL_NAMES {
             properties.set_destination(queue);
+        }
+    }
+
+    /// Removes the internal properties that may not be stored yet from a message that is put.
+    pub(crate) fn drop_newer_properties(&self, properties: &mut Properties) {
+        if self.command_version < Command::VERSION_OF_STORE_REVISION_1 {
+            properties.take_internal(InternalProperty::Putter);
+            properties.take_internal(InternalProperty::NamedDestination);
         }
     }
 

@@ -20,7 +20,7 @@ impl Catalog {
         properties: &Properties,
     ) -> Presentation {
         // Messages without properties pay for this look only.
-        if properties.is_empty() {
+        if properties.length() == 0 {
             return Presentation::Beside;
         }
         let compatible = || {

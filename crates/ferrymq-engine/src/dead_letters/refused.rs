@@ -1,5 +1,5 @@
 //! A retry repeats the authority check of the receiving channel that dead-lettered the message. Where there is none to repeat,
-//! the check of the original put applies, unless the name has come to mean something that it did not cover.
+//! the check of the original put applies, unless the name has been redefined.
 
 use ferrymq_authority::{
     User, check, is_checked_there, is_topic_admitted, needs_of_receiver, records_decide,
@@ -12,8 +12,8 @@ use ferrymq_types::{
 };
 
 use super::Origin;
-use super::new_names::{is_copy_for_defined_subscription, leads_to_closed_object};
 use super::origin::dead_letter_header;
+use super::redefined_origin::{is_copy_for_defined_subscription, leads_to_closed_object};
 use crate::api::ObjectName;
 use crate::topics::Topics;
 
@@ -181,7 +181,7 @@ pub(super) fn may_put(
         && (leads_to_unchecked_topic(objects, descriptor, origin)
             || leads_to_closed_object(objects, descriptor, origin))
     {
-        return None;
+        return Some(false);
     }
     let by_context = channel.is_some_and(|it| it.put_authority == PutAuthority::Context);
     // After any other reason, the further queues have passed the check already.

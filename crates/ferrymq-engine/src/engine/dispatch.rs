@@ -443,6 +443,8 @@ impl Engine {
         if self.channels.is_superseded(connection) {
             return Err(ReasonCode::CHANNEL_SUPERSEDED.into());
         }
+        self.catalog
+            .drop_newer_properties(&mut put.descriptor.properties);
         let is_moving = put.descriptor.placement() == Placement::Moving;
         if put.descriptor.failure.is_some()
             && !(is_moving
@@ -476,6 +478,7 @@ impl Engine {
         }
         if let Some(to) = self.topics.published_to(&self.catalog, connection, &put)? {
             put_handler!(self).accept_publication(connection, &to, &mut put)?;
+            put.descriptor.properties.clear_transit();
             // Subscribers get new messages, not dead letters.
             put.descriptor.failure.take_if(|it| it.foreign().is_some());
             subscription_handler!(self).provide_queues(step);

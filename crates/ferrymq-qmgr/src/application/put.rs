@@ -92,6 +92,7 @@ impl Caller {
             descriptor.put_application_type = ApplicationType::UNIX;
             descriptor.application_origin_data.clear();
         }
+        asker.record_putter(&self.queue_manager().objects(), &mut descriptor.properties);
         descriptor.failure = None;
         descriptor.expires_at = call.expiry.map(|after| self.now().saturating_add(after));
         put.options.deliver_at =

@@ -1,11 +1,12 @@
 //! The authority of a receiving channel.
 
 use ferrymq_authority::{
-    Refusal, User, admit_topics, is_checked_there, needs_of_receiver, opened, records_decide,
+    Putter, Refusal, User, admit_topics, is_checked_there, needs_of_receiver, opened,
+    records_decide,
 };
 use ferrymq_engine::{Failure, Object, ObjectName, Put, Request};
 use ferrymq_objects::{Authority, AuthorityObject, PutAuthority, QueueManager, ReceiverChannel};
-use ferrymq_types::{MessageType, QueueManagerName};
+use ferrymq_types::{InternalProperty, MessageDescriptor, MessageType, QueueManagerName};
 
 use super::{Access, Asker, Attempt, further_queues, topics_on_members};
 use crate::audit::Actor;
@@ -85,10 +86,10 @@ impl ReceiverAuthority {
     ) -> Result<Request, Failure> {
         match &mut request {
             _ if self.is_automatic => {}
-            Request::Put(put) => self.note_topics(handle, put),
+            Request::Put(put) => self.note_authority(handle, put),
             Request::PutReceived { puts, .. } => {
                 for put in puts {
-                    self.note_topics(handle, put);
+                    self.note_authority(handle, put);
                 }
             }
             _ => {}
@@ -119,8 +120,9 @@ impl ReceiverAuthority {
         }
     }
 
-    /// Replaces the topics for which the sender says that it has admitted a message with those that this channel may use.
-    fn note_topics(&self, handle: &QueueManagerHandle, put: &mut Put) {
+    /// Replaces what the sender says about a message's authority with this channel's user and the topics that it may use.
+    fn note_authority(&self, handle: &QueueManagerHandle, put: &mut Put) {
+        self.record_putter(&handle.objects(), &mut put.descriptor);
         let mut topics = match &put.object {
             Object::Named(name) if put.header.is_empty() && handle.homes().view().is_some() => {
                 topics_on_members(handle, name)
@@ -134,6 +136,29 @@ impl ReceiverAuthority {
         });
         // Without room for them, the other member dead-letters the message.
         admit_topics(&mut put.descriptor.properties, &topics).unwrap_or_default();
+    }
+
+    fn record_putter(&self, objects: &QueueManager, descriptor: &mut MessageDescriptor) {
+        let properties = &mut descriptor.properties;
+        properties.take_internal(InternalProperty::Putter);
+        properties.take_internal(InternalProperty::NamedDestination);
+        if !records_decide(objects) {
+            return;
+        }
+        let putter = |user: &User| {
+            if self.is_partner {
+                Putter::new(objects, user)
+            } else {
+                Putter::relying_on_receivers(objects, user)
+            }
+        };
+        if self.by_context && self.user().administrator {
+            let user = super::user_named(descriptor.user_identifier.trim_end());
+            putter(&user).record_in(properties);
+        } else {
+            let own = self.channel.putter.get_or_init(|| putter(self.user()));
+            own.record_in(properties);
+        }
     }
 
     /// A retry puts with the queue manager's authority, so the channel must be allowed to put to the origin that a record names.

@@ -1,13 +1,13 @@
 //! Message channels: tasks that run the machines of `ferrymq-channel`, and the channel initiator that starts them.
 
 mod compression;
-mod delivery_state;
 mod directory;
 mod events;
 mod failure_history;
 mod fast_counts;
 mod holds;
 mod initiator;
+mod internal_properties;
 mod late_settlements;
 mod locator;
 mod partner_name;

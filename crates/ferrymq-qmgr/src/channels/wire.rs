@@ -19,7 +19,7 @@ use futures::StreamExt as _;
 
 use crate::channels::compression::{Packing, UnfoldError, apart};
 use crate::channels::queue_names::{destination, full_name, mq_name, with_reply_to};
-use crate::channels::{delivery_state, failure_history};
+use crate::channels::{failure_history, internal_properties};
 use crate::schema::channel::v1 as pb;
 use crate::text::with_causes;
 
@@ -240,7 +240,7 @@ fn cut(message: &Message, now: Timestamp, packing: &Packing) -> Cut {
         .collect();
     let mut descriptor = convert::descriptor_to_wire(&message.descriptor, 0, now);
     descriptor.reply_to_queue = mq_name(descriptor.reply_to_queue);
-    delivery_state::attach(&message.descriptor, &mut descriptor);
+    internal_properties::attach(&message.descriptor, &mut descriptor);
     failure_history::attach(&message.descriptor, &mut descriptor);
     let descriptor = Some(descriptor);
     let is_packed = compression != MessageCompression::None;
@@ -403,11 +403,11 @@ fn message(
     let mut descriptor = message.descriptor.unwrap_or_default();
     let failure = failure_history::detach(&mut descriptor, hops)
         .or_else(|| failure_history::from_field(failure));
-    let state = delivery_state::detach(&mut descriptor);
+    let internal = internal_properties::detach(&mut descriptor);
     let mut descriptor =
         convert::channel_descriptor(descriptor, now).map_err(FrameError::Descriptor)?;
     descriptor.channel_hops = hops;
-    delivery_state::restore(state, &mut descriptor);
+    internal_properties::restore(internal, &mut descriptor);
     if descriptor.hops() == 0 {
         // The authority check tells a receiver's own reports by this count.
         descriptor.add_hop();
@@ -661,7 +661,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_moving_message_carries_a_delivery_state_beside_full_properties() {
+    fn internal_properties_travel_beside_full_ones_and_a_delivery_state_only_with_a_move() {
         let longest = PropertyValue::String("x".repeat(ferrymq_types::PROPERTIES_LENGTH_MAX - 1));
         let frame = |placement, has_state| {
             let mut frame = batch_message(1);
@@ -670,6 +670,9 @@ mod tests {
                 d.set_placement(placement);
                 d.failure = (placement == Placement::Moving).then(Box::default);
                 d.properties = d.properties.with("a", Some(longest.clone())).unwrap();
+                for key in [InternalProperty::Putter, InternalProperty::NamedDestination] {
+                    d.properties.set_internal(key, key.name().into());
+                }
                 if has_state {
                     d.properties
                         .set_internal(InternalProperty::Delivery, "state".into());

@@ -9,5 +9,6 @@ mod homes;
 mod other_groups;
 mod ownership;
 mod pressure;
+mod putters;
 mod queue_names;
 mod rig;

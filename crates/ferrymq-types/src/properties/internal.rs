@@ -1,10 +1,11 @@
-//! The queue manager's own data on a message in transit. Applications can neither see nor set it, and it counts towards no limit.
+//! The queue manager's own data on a message. Applications can neither see nor set it, and it counts towards no limit.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::Properties;
+use super::{Properties, Property};
+use crate::ReasonCode;
 
 /// A value beside the properties of a message. Storing one needs command version 13.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -14,10 +15,19 @@ pub enum InternalProperty {
     Delivery,
     /// The full name of the destination, if the properties have no room for it.
     Destination,
+    /// The user with whose authority the message was put. It stays after the message has arrived.
+    Putter,
+    /// The destination that this user named, and when the authority for it was checked.
+    NamedDestination,
 }
 
 impl InternalProperty {
-    const ALL: [Self; 2] = [Self::Delivery, Self::Destination];
+    const ALL: [Self; 4] = [
+        Self::Delivery,
+        Self::Destination,
+        Self::Putter,
+        Self::NamedDestination,
+    ];
 
     /// Its name in stored rows and in frames. No other property can have a colon.
     #[must_use]
@@ -25,6 +35,8 @@ impl InternalProperty {
         match self {
             Self::Delivery => "ferrymq:delivery",
             Self::Destination => "ferrymq:queue",
+            Self::Putter => "ferrymq:user",
+            Self::NamedDestination => "ferrymq:named",
         }
     }
 
@@ -67,18 +79,32 @@ impl Properties {
         Some(value)
     }
 
-    /// Removes all internal properties.
-    pub fn clear_internal(&mut self) {
+    /// Removes the internal properties that serve only a trip to another queue manager.
+    pub fn clear_transit(&mut self) {
         for key in InternalProperty::ALL {
-            self.take_internal(key);
+            if key != InternalProperty::Putter {
+                self.take_internal(key);
+            }
         }
+    }
+
+    /// A copy with other properties and the same internal ones.
+    ///
+    /// # Errors
+    /// As [`Properties::new`].
+    pub fn replaced(&self, properties: Vec<Property>) -> Result<Self, ReasonCode> {
+        let mut replaced = Self::new(properties)?;
+        for (key, value) in self.iter_internal() {
+            replaced.set_internal(key, value.clone());
+        }
+        Ok(replaced)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{PROPERTIES_LENGTH_MAX, PropertyValue, ReasonCode};
+    use crate::{PROPERTIES_LENGTH_MAX, PropertyValue};
 
     #[test]
     fn an_internal_property_is_hidden_takes_no_room_and_survives_changes() {

@@ -1,6 +1,6 @@
 //! Replaces a message with an operator's edited version.
 
-use ferrymq_authority::clear_admitted_topics;
+use ferrymq_authority::{Putter, clear_admitted_topics};
 use ferrymq_types::{AccountReason, Message, MessageDescriptor, ReasonCode};
 
 use super::redrive::{Moving, Order};
@@ -92,6 +92,9 @@ impl PlanningHandler<'_> {
             header,
             body: edited.body.clone(),
         };
+        if let Some(putter) = Putter::of(&moving.row.descriptor.properties) {
+            putter.record_in(&mut message.descriptor.properties);
+        }
         // The original decides the topic, so an edited property cannot reach another one.
         clear_admitted_topics(&mut message.descriptor.properties);
         if let Some(to) = self.topic_of_retry(moving, edited.to.as_ref(), plan)? {

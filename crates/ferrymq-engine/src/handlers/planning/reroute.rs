@@ -12,6 +12,7 @@ use super::{Moved, Plan, PlanningHandler};
 use crate::api::{ChannelHealth, ObjectName, State, Step};
 use crate::entry::length_of;
 use crate::handlers::availability::availability_handler;
+use crate::redefinitions::check_named;
 use crate::routes::{NOT_FIXED, Wish};
 use crate::topics::PUBLICATIONS;
 
@@ -76,6 +77,8 @@ impl PlanningHandler<'_> {
         if found.path.iter().any(|q| q.base().put == Enabled::No) {
             return None;
         }
+        check_named(&qmgr, &properties, &name).ok()?;
+        properties.clear_transit();
         let (target, descriptor, rest) = match found.target {
             Target::Local(local) => {
                 let descriptor = MessageDescriptor {

@@ -10,8 +10,8 @@
 use ferrymq_objects::PublicationDelivery;
 use ferrymq_types::amqp::JmsView;
 use ferrymq_types::{
-    AccountReason, Message, MessageDescriptor, MessageId, Persistence, Properties, Property,
-    PropertyValue, QueueManagerName, QueueName, ReasonCode, Timestamp,
+    AccountReason, Message, MessageDescriptor, MessageId, Persistence, Property, PropertyValue,
+    QueueManagerName, QueueName, ReasonCode, Timestamp,
 };
 
 use super::CopyHandler;
@@ -92,7 +92,7 @@ impl Publication {
                 value,
             }));
         }
-        d.properties = Properties::new(properties)?;
+        d.properties = d.properties.replaced(properties)?;
         if !JmsView::new(d).has_senders_id() {
             d.message_id = MessageId::NONE;
         }

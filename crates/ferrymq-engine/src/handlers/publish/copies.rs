@@ -91,7 +91,7 @@ impl Publication {
                 value: PropertyValue::Boolean(true),
             });
         }
-        Properties::new(all)
+        own.replaced(all)
     }
 
     /// What a subscriber gets, before it is known what its queue says. Except from or to JMS, each copy has an id of its own.
@@ -532,7 +532,7 @@ impl CopyHandler<'_> {
         if let Some(version) = publication.version {
             add(VERSION_PROPERTY, PropertyValue::Int64(version));
         }
-        d.properties = Properties::new(properties)?;
+        d.properties = d.properties.replaced(properties)?;
         d.persistence = Persistence::Persistent;
         // It arrives nowhere yet, and whoever gets it will be another message.
         d.report = ReportOptions::NONE;

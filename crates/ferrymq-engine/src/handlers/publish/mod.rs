@@ -211,7 +211,7 @@ pub(crate) fn without_publication(properties: &Properties) -> Result<Properties,
     if !properties.iter().any(of_another) {
         return Ok(properties.clone());
     }
-    Properties::new(
+    properties.replaced(
         properties
             .iter()
             .filter(|p| !of_another(p))

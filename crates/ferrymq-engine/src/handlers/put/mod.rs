@@ -17,7 +17,8 @@ use ferrymq_types::{
 
 use super::handler;
 use crate::api::{
-    Answer, ConnectionId, Object, ObjectName, Put, PutDone, Reply, State, Step, with_destination,
+    Answer, ConnectionId, Failure, Object, ObjectName, Put, PutDone, Reply, State, Step,
+    with_destination,
 };
 use crate::bodies::{Bodies, memory_bytes};
 use crate::catalog::Catalog;
@@ -130,6 +131,11 @@ impl PutHandler<'_> {
             Ok(route) => route,
             Err(why) => return self.discard_if_late(step, connection, &put, why),
         };
+        // The put of an application or a receiver has just been checked, unless another member sent it.
+        let now = (!wish.is_accepted).then_some(step.now);
+        let named = route
+            .check_named(&qmgr, &put.descriptor, &name, now)
+            .map_err(|reason| Failure::of(reason, &name.queue))?;
         let pin = Pin::of(self.connections, connection, &put, &name);
         drop(name);
         if let (Object::Handle(handle), Some(place)) = (&put.object, route.place.take()) {
@@ -159,6 +165,7 @@ impl PutHandler<'_> {
                 step.now,
             )?;
         let mut checked = routing_handler!(self).check_put(step, put, &route)?;
+        route.note_named(&mut checked.message.descriptor, named);
         if overflows {
             room::mark_moving(&mut checked.message.descriptor);
         }

@@ -1,13 +1,16 @@
 //! Routes between the members of a uniform cluster. The member where a message is put decides, and the other one takes it.
 
 use ferrymq_authority::{admit_topics, topic_of_alias};
-use ferrymq_objects::{Enabled, LocalQueue, Queue};
-use ferrymq_types::{Properties, QueueManagerName, QueueName, ReasonCode};
+use ferrymq_objects::{Enabled, LocalQueue, Queue, QueueManager};
+use ferrymq_types::{
+    MessageDescriptor, Properties, QueueManagerName, QueueName, ReasonCode, Timestamp,
+};
 
 use super::{Route, RoutingHandler};
-use crate::api::Failure;
+use crate::api::{Failure, ObjectName};
 use crate::catalog::Catalog;
 use crate::limits::OVERFILL_MAX;
+use crate::redefinitions::{check_named, is_shared, named_at, note_named};
 
 /// Admits a message that is retried or moved for the topic of a shared alias on another member. Its authority was checked for that
 /// topic, but not for an alias that only the other member has.
@@ -23,6 +26,42 @@ pub(crate) fn admit_shared_topic(
 }
 
 impl<'a> Route<'a> {
+    /// Repeats the check of a destination that the putter named earlier. `checked` is the time of a check that has just been made.
+    /// Returns the time for [`Self::note_named`], if the name will be resolved again.
+    pub(crate) fn check_named(
+        &self,
+        qmgr: &QueueManager,
+        descriptor: &MessageDescriptor,
+        name: &ObjectName,
+        checked: Option<Timestamp>,
+    ) -> Result<Option<Timestamp>, ReasonCode> {
+        check_named(qmgr, &descriptor.properties, name)?;
+        let checked = named_at(&descriptor.properties, &name.queue).or(checked);
+        Ok(checked.filter(|_| self.resolves_again(qmgr, name)))
+    }
+
+    /// Lets the next queue manager repeat that check.
+    pub(crate) fn note_named(
+        &self,
+        descriptor: &mut MessageDescriptor,
+        checked: Option<Timestamp>,
+    ) {
+        if let Some(((queue, _), checked)) = self.remote.as_ref().zip(checked) {
+            note_named(&mut descriptor.properties, queue.as_str(), checked);
+        }
+    }
+
+    /// Whether `name` itself is resolved again without a receiver's check: by another member, or to choose another cluster queue.
+    fn resolves_again(&self, qmgr: &QueueManager, name: &ObjectName) -> bool {
+        let is_replaced = || {
+            matches!(qmgr.queue(&name.queue), Some(Queue::Remote(_)))
+                && (name.queue_manager.as_ref()).is_none_or(|it| qmgr.answers_to(it))
+        };
+        (self.remote.as_ref()).is_some_and(|(queue, _)| *queue == name.queue)
+            && (!self.is_fixed || qmgr.attributes.uniform_cluster().is_some())
+            && !is_replaced()
+    }
+
     /// Leads to another member's instance of its local queue instead.
     pub(crate) fn redirect(
         &mut self,
@@ -35,10 +74,6 @@ impl<'a> Route<'a> {
 }
 
 impl RoutingHandler<'_> {
-    pub(super) fn is_shared(&self, queue: &Queue) -> bool {
-        queue.base().is_shared() && !self.catalog.is_dynamic(queue.base().id)
-    }
-
     /// 2051 if `to` is another member, and a shared definition inhibits puts to `queue` there.
     pub(super) fn check_enabled_on(
         &self,
@@ -52,7 +87,7 @@ impl RoutingHandler<'_> {
         let Ok(here) = qmgr.resolve_for_output(queue, Some(&qmgr.attributes.name)) else {
             return Ok(());
         };
-        let mut shared = here.path.iter().take_while(|q| self.is_shared(q));
+        let mut shared = here.path.iter().take_while(|q| is_shared(q));
         let inhibited = shared.find(|q| q.base().put == Enabled::No);
         inhibited.map_or(Ok(()), |q| {
             Err(Failure::of(ReasonCode::PUT_INHIBITED, &q.base().name))

@@ -21,6 +21,7 @@ use crate::bodies::Bodies;
 use crate::catalog::Catalog;
 use crate::journal::Journal;
 use crate::queues::Queues;
+use crate::redefinitions::is_shared;
 use crate::routes::{NOT_FIXED, Resolved, Routes, Wish};
 use crate::topics::is_managed;
 
@@ -123,7 +124,7 @@ impl RoutingHandler<'_> {
             .path
             .iter()
             .filter(|q| q.base().put == Enabled::No);
-        if let Some(inhibited) = disabled.find(|q| !(wish.was_enabled && self.is_shared(q))) {
+        if let Some(inhibited) = disabled.find(|q| !(wish.was_enabled && is_shared(q))) {
             return Err(Failure::of(
                 ReasonCode::PUT_INHIBITED,
                 &inhibited.base().name,
@@ -151,7 +152,7 @@ impl RoutingHandler<'_> {
         let shared = (remote.as_ref())
             .filter(|(_, member)| resolution.path.len() == 1 && qmgr.is_uniform_peer(member))
             .and_then(|(name, _)| qmgr.queue(name))
-            .filter(|it| self.is_shared(it));
+            .filter(|it| is_shared(it));
         let (queue, remote) = match remote.as_ref().and_then(|to| self.ordered_queue(qmgr, to)) {
             Some(local) => (local, None),
             None => (queue, remote),
@@ -195,7 +196,7 @@ impl RoutingHandler<'_> {
         let mut descriptor = put.descriptor;
         check_descriptor(&descriptor)?;
         // A receiver may dead-letter a moving message.
-        descriptor.properties.clear_internal();
+        descriptor.properties.clear_transit();
         if route.remote.is_none() && put.header.is_empty() {
             // Only a dead letter still needs them, for its retry.
             clear_admitted_topics(&mut descriptor.properties);

@@ -17,6 +17,7 @@ use crate::bodies::memory_bytes;
 use crate::dead_letters::record_long_destination;
 use crate::entry::ROW_BYTES;
 use crate::journal::{Detail, Note, account_name};
+use crate::redefinitions::note_named;
 use crate::routes::Wish;
 
 /// Bytes of application data in a report `WITH_DATA`.
@@ -82,7 +83,12 @@ pub fn report_about(
         ..MessageDescriptor::default()
     };
     descriptor.properties.remove_destination();
-    descriptor.properties.clear_internal();
+    descriptor.properties.clear_transit();
+    note_named(
+        &mut descriptor.properties,
+        &from.reply_to_queue,
+        from.put_time,
+    );
     if !header.is_empty() || !body.is_empty() {
         descriptor.format.clone_from(&described.format);
         descriptor.encoding = described.encoding;
@@ -190,6 +196,7 @@ impl RoutingHandler<'_> {
             Err(reason) => reason,
         };
         let mut descriptor = message.descriptor;
+        descriptor.properties.clear_transit();
         let header = DeadLetterHeader::wrap(
             &mut descriptor,
             &message.header,
@@ -239,13 +246,14 @@ impl RoutingHandler<'_> {
     ) -> Result<Report, ReasonCode> {
         let name = ObjectName::parse(queue, queue_manager)?;
         let qmgr = Arc::clone(self.catalog.qmgr());
-        let checked = self
-            .route(&qmgr, &name, &Wish::default())
-            .and_then(|route| {
-                let put = Put::passing_on(message, name);
-                self.check_put(step, put, &route)
-            });
-        let Checked { queue, message, .. } = checked.map_err(|failure| failure.reason)?;
+        let route = self.route(&qmgr, &name, &Wish::default());
+        let route = route.map_err(|failure| failure.reason)?;
+        let named = route.check_named(&qmgr, &message.descriptor, &name, None)?;
+        let checked = self.check_put(step, Put::passing_on(message, name), &route);
+        let Checked {
+            queue, mut message, ..
+        } = checked.map_err(|failure| failure.reason)?;
+        route.note_named(&mut message.descriptor, named);
         self.bodies
             .check_memory(message.descriptor.persistence, memory_bytes(&message))?;
         Ok(Report::To {

@@ -83,7 +83,7 @@ fn rewrap(
     descriptor.complete_reply_to(&message.descriptor.reply_to_queue);
     descriptor.properties = message.descriptor.properties.clone();
     let queue = descriptor.properties.take_destination(queue);
-    descriptor.properties.clear_internal();
+    descriptor.properties.clear_transit();
     descriptor.expires_at = message.descriptor.expires_at;
     descriptor.failure.clone_from(&message.descriptor.failure);
     let original = Message {

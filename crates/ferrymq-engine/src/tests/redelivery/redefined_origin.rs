@@ -1,10 +1,13 @@
-//! The retry of a dead letter whose authority check cannot be repeated, to a name that has got a new meaning.
+//! The retry of a dead letter whose authority check cannot be repeated, to a name that has been redefined.
 
+use std::time::Duration;
+
+use ferrymq_authority::{Putter, User};
 use ferrymq_objects::{
     AttributeValue, Authority, AuthorityChecks, AuthorityObject, AuthorityProfile, Channel, Entity,
     Queue, QueueManager,
 };
-use ferrymq_types::Message;
+use ferrymq_types::{Message, ReportOptions, Timestamp};
 
 use super::exact_undo::{ask, operate};
 use super::moves::request;
@@ -157,18 +160,84 @@ fn regression_a_retry_to_a_new_closed_name_needs_the_authority_of_the_messages_u
                 for user in ["app", "payments", CUT_NAME] {
                     let case = format!("{how:?} {reason} {name:?} {records:?} {user}");
                     let w = &mut dead_letter(how, reason, user, (name, records));
-                    let is_closed = match records {
-                        Records::Open => false,
-                        Records::ClosedByExactRecord | Records::PatternRevoked => true,
-                        Records::ExactOnly => reason == unknown,
-                    };
-                    let is_refused = is_new && is_closed && user != "payments";
+                    let is_refused = is_new && records != Records::Open && user != "payments";
                     let retried = operate(w, request("DLQ", MoveTo::Origin), 1, None);
                     assert_eq!(retried == 0, is_refused, "{case}");
                     let named = request("DLQ", MoveTo::Queue(queue_name("OUT")));
                     assert_eq!(retried + operate(w, named, 2, None), 1, "{case}");
                 }
             }
+        }
+    }
+}
+
+/// A member of the group `Payments`, with a name that no descriptor holds.
+fn putter(w: &World) -> Putter {
+    let user = User {
+        name: "payments-service".into(),
+        groups: ["Payments".into()].into(),
+        administrator: false,
+    };
+    Putter::new(&w.qmgr, &user)
+}
+
+/// Defines `OUT` with this time, and lets `Payments` put to `granted`.
+fn define_out(w: &mut World, time: Timestamp, granted: &str) {
+    w.alter(|qmgr| {
+        let mut queue = local(900, "OUT");
+        queue.created = time;
+        qmgr.queues.insert(queue_name("OUT"), Queue::Local(queue));
+        let other_name = Queue::Alias(alias(901, "VIA", "OUT"));
+        qmgr.queues.insert(queue_name("VIA"), other_name);
+        let payments = Entity::Group("Payments".into());
+        grant(qmgr, granted, payments, &[Authority::Put]);
+    });
+}
+
+#[test]
+fn a_retry_checks_the_putter_only_for_a_redefined_name() {
+    for version in [12, 13] {
+        for is_new in [false, true] {
+            for granted in ["OUT", "VIA", "OTHER"] {
+                let w = &mut guarded(version);
+                let mut message = put("DLQ", "x");
+                let (d, full) = (&mut message.descriptor, ReasonCode::Q_FULL);
+                putter(w).record_in(&mut d.properties);
+                message.header =
+                    DeadLetterHeader::wrap(d, &message.header, full, "OUT", "QM1", "app", w.now);
+                w.done_put(C1, Request::Put(Box::new(message)));
+                let later = w.now.saturating_add(SECOND);
+                define_out(w, if is_new { later } else { Timestamp::ZERO }, granted);
+
+                // An older release could not read the putter.
+                let is_allowed = !is_new || version == 13 && granted != "OTHER";
+                let retried = operate(w, request("DLQ", MoveTo::Origin), 1, None);
+                assert_eq!(retried == 1, is_allowed, "{version} {is_new} {granted}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_report_checks_the_putter_only_for_a_name_that_may_be_newer_than_the_put() {
+    const COD: u32 = 0x800;
+    // Seconds between the definition and the put. Within a minute, the clocks of two nodes may have misled.
+    for (age, is_checked) in [(0, true), (59, true), (61, false)] {
+        for granted in ["OUT", "VIA", "OTHER"] {
+            let w = &mut guarded(13);
+            define_out(w, w.now, granted);
+            w.now = w.now.saturating_add(Duration::from_secs(age));
+            let mut message = put("A", "x");
+            message.descriptor.report = ReportOptions::from_bits(COD);
+            message.descriptor.reply_to_queue = "OUT".into();
+            putter(w).record_in(&mut message.descriptor.properties);
+            w.done_put(C1, Request::Put(Box::new(message)));
+            w.get(get("A"));
+
+            let is_refused = is_checked && granted == "OTHER";
+            let depths = [w.browse("OUT").len(), w.browse("DLQ").len()];
+            let expected = if is_refused { [0, 1] } else { [1, 0] };
+            assert_eq!(depths, expected, "{age} {granted}");
         }
     }
 }

@@ -1,0 +1,130 @@
+//! An application names a queue while it may, and the name is closed and redefined before the message or its report gets there.
+#![allow(clippy::unwrap_used, reason = "helpers of tests fail as tests do")]
+
+use ferrymq_tests::command_line::{assert_has, text};
+use ferrymq_tests::traffic::{described, put_to};
+
+use super::installation::Installation;
+
+const DEAD: &str = "DEAD.LETTER.QUEUE";
+
+/// `MQRO_COD_WITH_FULL_DATA`.
+const DELIVERY_REPORT: u32 = 0x3800;
+
+const CLOSE: &str = "SET AUTHREC PROFILE(OUT) OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(NONE)";
+
+/// The user `app` has no record of its own.
+const GRANT: &str = "SET AUTHREC PROFILE(OUT) OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(PUT)";
+
+const VAULT: &str = "DEFINE QLOCAL(VAULT)
+    SET AUTHREC PROFILE(VAULT) OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(NONE)";
+
+fn started(command: &str, count: usize) -> Installation {
+    let mut ours = Installation::create(command, count);
+    ours.expect_logged(&["AMQ9544W"]);
+    ours.start();
+    ours.mqsc(1, VAULT);
+    ours
+}
+
+#[track_caller]
+fn assert_retry_is_refused(at: &Installation) {
+    let output = at.run_as("admin", &["dlq", "retry", DEAD, "--all", "-m", "QM1"]);
+    let output = text(&output.stdout);
+    assert_has(&output, "Moved 0 of");
+    assert_has(&output, "refused with MQRC_NOT_AUTHORIZED");
+}
+
+#[test]
+fn regression_a_message_on_its_way_to_a_member_does_not_enter_a_name_that_was_closed_meanwhile() {
+    let ours = started("ferrymq init ours --uniform", 2);
+    ours.mqsc(
+        2,
+        "DEFINE QREMOTE(VIA) UNIFORM(NO) RNAME(OUT) RQMNAME(QM1)\nSTOP CHANNEL(UC.QM1)",
+    );
+    for queue in ["OUT@QM1", "OPEN@QM1", "VIA"] {
+        ours.app(&format!("put {queue} {queue} --persistent -m QM2"));
+    }
+    let define = "DEFINE QALIAS(OUT) TARGET(VAULT)\nDEFINE QLOCAL(OPEN) UNIFORM(NO)";
+    ours.mqsc(1, &format!("{CLOSE}\n{define}"));
+    ours.mqsc(2, "START CHANNEL(UC.QM1)");
+
+    // An administrator chose the target of the remote queue.
+    assert_eq!(ours.admin("get VAULT --wait 60s -m QM1"), "VIA");
+    assert_eq!(ours.app("get OPEN -m QM1"), "OPEN@QM1");
+    ours.wait_depth(1, DEAD, 1);
+    assert_retry_is_refused(&ours);
+
+    ours.mqsc(1, GRANT);
+    ours.admin(&format!("dlq retry {DEAD} --all -m QM1"));
+    assert_eq!(ours.admin("get VAULT -m QM1"), "OUT@QM1");
+}
+
+#[test]
+fn regression_a_retry_needs_the_putters_authority_for_a_replaced_queue() {
+    let revocations = [
+        CLOSE,
+        "SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) GROUP('Applications') AUTHRMV(PUT)",
+        "DELETE AUTHREC PROFILE('**') OBJTYPE(QUEUE) GROUP('Applications')",
+    ];
+    for revoke in revocations {
+        let mut ours = started("ferrymq init ours", 1);
+        ours.mqsc(
+            1,
+            "DEFINE QLOCAL(OUT) BOTHRESH(1)
+             SET AUTHREC PROFILE('**') OBJTYPE(QUEUE) GROUP('Others') AUTHADD(PUT)",
+        );
+        ours.app("put OUT payment --persistent");
+        ours.app("get OUT --rollback");
+        ours.wait_depth(1, DEAD, 1);
+        let define = "DEFINE QALIAS(OUT) TARGET(VAULT)";
+        ours.mqsc(1, &format!("DELETE QLOCAL(OUT)\n{revoke}\n{define}"));
+        assert_retry_is_refused(&ours);
+
+        // The dead letter keeps the putter's groups through a restart.
+        ours.kill();
+        ours.start();
+        ours.mqsc(1, GRANT);
+        ours.admin(&format!("dlq retry {DEAD} --all"));
+        assert_eq!(ours.admin("get VAULT"), "payment", "{revoke}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn regression_a_report_does_not_enter_a_name_that_was_closed_since_the_put() {
+    let ours = started("ferrymq init ours --uniform", 2);
+    ours.mqsc(2, "DEFINE QLOCAL(THERE) UNIFORM(NO)");
+    ours.mqsc(
+        1,
+        "DEFINE QLOCAL(HERE) UNIFORM(NO)
+         DEFINE QLOCAL(COPIES)
+         DEFINE QALIAS(NEWS) TARGTYPE(TOPIC) TARGET(NEWS)
+         DEFINE TOPIC(NEWS) TOPICSTR('news')
+         DEFINE SUB(NEWS) TOPICSTR('news') DEST(COPIES)",
+    );
+    let client = ours.client().await;
+    let routes = [
+        ("HERE", "QM1", "HERE"),
+        ("THERE", "QM2", "THERE"),
+        ("NEWS", "QM1", "COPIES"),
+    ];
+    for (queue, member, _) in routes {
+        for reply_to in ["OUT", "OPEN"] {
+            let mut put = described(put_to(queue, "report"), |d| {
+                d.report = DELIVERY_REPORT;
+                d.reply_to_queue = reply_to.into();
+            });
+            put.object_queue_manager = member.into();
+            client.put(put).await.unwrap();
+        }
+    }
+    let define = "DEFINE QALIAS(OUT) UNIFORM(NO) TARGET(VAULT)\nDEFINE QLOCAL(OPEN) UNIFORM(NO)";
+    ours.mqsc(1, &format!("{CLOSE}\n{define}"));
+    for (_, member, source) in routes.iter().flat_map(|it| [it, it]) {
+        ours.app(&format!("get {source} --wait 60s -m {member}"));
+    }
+    ours.wait_depth(1, "OPEN", routes.len());
+    ours.wait_depth(1, DEAD, routes.len());
+    assert_retry_is_refused(&ours);
+    ours.wait_depth(1, "VAULT", 0);
+}
