@@ -2,7 +2,7 @@
 //! a name later, when that may lead somewhere else. `UserIdentifier` cannot serve: it is cut and has no groups.
 
 use ferrymq_objects::{Authority, AuthorityObject, Enabled, Entity, Queue, QueueManager};
-use ferrymq_types::{InternalProperty, Properties};
+use ferrymq_types::{AttributeValue, InternalProperty, MessageDescriptor, Properties, QueueName};
 
 use crate::rights::{User, check, opened};
 use crate::routes::{Addressed, is_checked_there};
@@ -14,6 +14,11 @@ const BYTES_MAX: usize = 256;
 
 const ADMINISTRATOR: u8 = 1;
 const RELIES_ON_RECEIVERS: u8 = 2;
+const WROTE_HEADER: u8 = 4;
+const USED_REPLY_ALIAS: u8 = 8;
+
+/// The key of that form, in hexadecimal, among the attributes of an application's subscription.
+const ATTRIBUTE: &str = "ferrymq.user";
 
 /// A user as its messages record it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -49,15 +54,76 @@ impl Putter {
                 push_name(&mut stored, group);
             }
         }
-        let mut properties = Properties::NONE;
-        properties.set_internal(KEY, stored.into());
-        Self(properties)
+        Self::from_stored(stored)
     }
 
     /// The putter of a message. One that was imported, or put before command version 13 or without authority records, has none.
     #[must_use]
     pub fn of(properties: &Properties) -> Option<Self> {
         properties.internal(KEY).map(|_| Self(properties.clone()))
+    }
+
+    /// Makes this the putter of a message that it has just put.
+    pub fn record_put(&self, objects: &QueueManager, descriptor: &mut MessageDescriptor) {
+        let mut flags = 0;
+        if descriptor.format == MessageDescriptor::FORMAT_DEAD_LETTER_HEADER {
+            flags |= WROTE_HEADER;
+        }
+        if descriptor.report.wants_any()
+            && descriptor.reply_to_queue_manager.is_empty()
+            && let Ok(name) = QueueName::new(&descriptor.reply_to_queue)
+            && let Some(Queue::Remote(_)) = objects.queue(&name)
+        {
+            flags |= USED_REPLY_ALIAS;
+        }
+        match self.stored().split_first().filter(|_| flags != 0) {
+            Some((own, names)) => Self::from_stored([&[own | flags], names].concat())
+                .record_in(&mut descriptor.properties),
+            None => self.record_in(&mut descriptor.properties),
+        }
+    }
+
+    /// Whether the message came with a dead-letter header. Its time and reason are then the putter's claim.
+    #[must_use]
+    pub fn wrote_header(&self) -> bool {
+        self.has(WROTE_HEADER)
+    }
+
+    /// Whether a reply-to alias chose where the reports go. Authority for it covers its target.
+    #[must_use]
+    pub fn used_reply_alias(&self) -> bool {
+        self.has(USED_REPLY_ALIAS)
+    }
+
+    fn has(&self, flag: u8) -> bool {
+        self.stored().first().is_some_and(|flags| flags & flag != 0)
+    }
+
+    fn stored(&self) -> &[u8] {
+        self.0.internal(KEY).map_or(&[], |it| it)
+    }
+
+    fn from_stored(stored: Vec<u8>) -> Self {
+        let mut properties = Properties::NONE;
+        properties.set_internal(KEY, stored.into());
+        Self(properties)
+    }
+
+    /// As an attribute of the subscription whose destination this user chose.
+    #[must_use]
+    pub fn to_attribute(&self) -> (String, AttributeValue) {
+        (
+            ATTRIBUTE.to_owned(),
+            AttributeValue::Text(hex::encode(self.stored())),
+        )
+    }
+
+    /// Removes that attribute, and returns its user. An invalid one may put nowhere.
+    pub fn take_from(attributes: &mut Vec<(String, AttributeValue)>) -> Option<Self> {
+        let at = attributes.iter().position(|(key, _)| key == ATTRIBUTE)?;
+        let (_, value) = attributes.remove(at);
+        let stored = value.as_str().and_then(|it| hex::decode(it).ok());
+        Some(Self::from_stored(stored.unwrap_or_default()))
     }
 
     /// Makes this the putter of a message.
@@ -73,7 +139,7 @@ impl Putter {
     /// Whether the records let this user put a message there now: by that name, or through an alias or a remote queue.
     #[must_use]
     pub fn may_reach(&self, objects: &QueueManager, (queue, queue_manager): Addressed<'_>) -> bool {
-        let Some((flags, user)) = self.0.internal(KEY).and_then(|it| read(it)) else {
+        let Some((flags, user)) = read(self.stored()) else {
             return false;
         };
         if flags & RELIES_ON_RECEIVERS != 0

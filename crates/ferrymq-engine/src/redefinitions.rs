@@ -1,85 +1,144 @@
-//! Names that are resolved after their authority check: by another member, for a report, or for a retry. If the name has been
-//! redefined since, the putter must still be allowed to put there. Otherwise the earlier check stands, whatever the records say now.
+//! Names that are resolved after their authority check: by another member, for a report, a retry or a subscription, or through a
+//! handle. If the name has been redefined since, the putter must still be allowed to put there. Otherwise the earlier check stands.
 
-use std::time::Duration;
-
-use ferrymq_authority::{Putter, records_decide};
+use ferrymq_authority::{Putter, is_own_queue_name, records_decide};
 use ferrymq_objects::{DefinitionType, Queue, QueueManager, Target};
 use ferrymq_types::{InternalProperty, Properties, QueueName, ReasonCode, Timestamp};
 
 use crate::api::ObjectName;
 
 /// A definition has the time of another node's clock, and reaches each node a little later.
-const DEFINITION_MARGIN: Duration = Duration::from_secs(60);
+const MARGIN_MILLIS: u64 = 60_000;
 
-/// When a name got its present meaning.
+/// The time from which definitions count as newer than an authority check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Defined {
-    /// The last change of the aliases and remote queues through which it leads.
-    Redirected(Timestamp),
-    /// The creation of its queue, or of the transmission queue that it takes.
-    Created(Timestamp),
-    /// The creation of its dynamic queue.
+pub(crate) struct Since(Timestamp);
+
+impl Since {
+    /// For a name that did not have to exist when it was checked.
+    pub(crate) const EVER: Self = Self(Timestamp::ZERO);
+
+    /// For a name that the putter chose. If its definition is a little older, the putter has passed the same check before.
+    pub(crate) const fn around(checked: Timestamp) -> Self {
+        Self(Timestamp::from_millis(
+            checked.as_millis().saturating_sub(MARGIN_MILLIS),
+        ))
+    }
+
+    /// For a name to which the putter may never have had access.
+    pub(crate) const fn exactly(time: Timestamp) -> Self {
+        Self(time)
+    }
+
+    fn includes(self, time: Timestamp) -> bool {
+        self == Self::EVER || time > self.0
+    }
+}
+
+/// Where a name ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum End {
+    /// On a defined queue or transmission queue, created at this time.
+    Queue(Timestamp),
+    /// On a dynamic queue that an application may have created, at this time. Its creator needs no record.
     Dynamic(Timestamp),
-    /// Only another member of the uniform cluster knows.
+    /// On a queue that only another member of the uniform cluster knows.
     OnMember,
-    /// It leads to nothing that has a time.
+    /// On a queue that the queue manager creates when it needs it, or at another queue manager of an MQ cluster.
     Undated,
+    Unresolved,
 }
 
-impl Defined {
+/// The definitions that give a name its meaning.
+#[derive(Debug)]
+pub(crate) struct Meaning {
+    /// The last change of the aliases and remote queues on the way. Authority for these covers whatever they lead to.
+    renamed: Option<Timestamp>,
+    /// The last change of the queue manager aliases on the way.
+    rerouted: Option<Timestamp>,
+    end: End,
+}
+
+impl Meaning {
     pub(crate) fn of(objects: &QueueManager, name: &ObjectName) -> Self {
-        let Some((definitions, leaves)) = definitions_of(objects, name) else {
-            return Self::OnMember;
-        };
-        let altered = definitions.iter().filter_map(|it| match it {
-            // A hand-over makes the name of a former member an alias, and its queues keep their meaning.
-            Queue::Remote(alias) if alias.remote_name.is_none() && !leaves => None,
-            Queue::Remote(_) | Queue::Alias(_) => Some(it.base().altered),
-            Queue::Local(_) | Queue::Model(_) => None,
-        });
-        if let Some(altered) = altered.max() {
-            return Self::Redirected(altered);
+        let (mut renamed, mut rerouted, mut end) = (None, None, End::Unresolved);
+        if let Ok(resolution) = objects.resolve_for_output(&name.queue, name.queue_manager.as_ref())
+        {
+            let mut definitions = resolution.path;
+            let is_known = add_instances(objects, &resolution.target, &mut definitions);
+            let mut oldest = None;
+            for definition in definitions {
+                let altered = Some(definition.base().altered);
+                match definition {
+                    Queue::Remote(it) if it.remote_name.is_none() => {
+                        rerouted = rerouted.max(altered)
+                    }
+                    Queue::Remote(_) | Queue::Alias(_) => renamed = renamed.max(altered),
+                    // A further instance of a cluster queue does not make the queue new.
+                    Queue::Local(it) if oldest.is_none_or(|(created, _)| it.created < created) => {
+                        oldest = Some((it.created, definition));
+                    }
+                    Queue::Local(_) | Queue::Model(_) => {}
+                }
+            }
+            end = match oldest {
+                _ if !is_known => End::OnMember,
+                Some((created, it)) if !is_dynamic(it) => End::Queue(created),
+                Some((created, it)) if !is_own_queue_name(objects, &it.base().name) => {
+                    End::Dynamic(created)
+                }
+                Some(_) | None => End::Undated,
+            };
         }
-        let created = definitions.iter().filter_map(|it| match it {
-            Queue::Local(queue) => Some((queue.created, is_dynamic(it))),
-            Queue::Remote(_) | Queue::Alias(_) | Queue::Model(_) => None,
-        });
-        // A further instance of a cluster queue does not make the queue new.
-        match created.min() {
-            Some((created, false)) => Self::Created(created),
-            Some((created, true)) if !leaves => Self::Dynamic(created),
-            Some(_) | None => Self::Undated,
+        Self {
+            renamed,
+            rerouted,
+            end,
+        }
+    }
+
+    pub(crate) const fn end(&self) -> End {
+        self.end
+    }
+
+    pub(crate) const fn is_renamed(&self) -> bool {
+        self.renamed.is_some()
+    }
+
+    /// Whether the name may have got this meaning since then. What only another member knows, that member checks.
+    pub(crate) fn is_newer(&self, since: Since) -> bool {
+        let is_rerouted = self.rerouted.is_some_and(|it| since.includes(it));
+        match (self.renamed, self.end) {
+            (Some(renamed), _) => since.includes(renamed) || is_rerouted,
+            (None, End::Queue(created)) => since.includes(created) || is_rerouted,
+            (None, End::Dynamic(_)) => false,
+            (None, End::OnMember) => since != Since::EVER && is_rerouted,
+            (None, End::Undated) => since == Since::EVER || is_rerouted,
+            (None, End::Unresolved) => true,
         }
     }
 }
 
-/// The known definitions through which a name leads, and whether it ends on a transmission queue. `None` for a queue that only
-/// another member of the uniform cluster has.
-fn definitions_of<'a>(
+/// Adds the definitions of a cluster queue's instances. Returns whether those of all members of the uniform cluster are known.
+fn add_instances<'a>(
     objects: &'a QueueManager,
-    name: &ObjectName,
-) -> Option<(Vec<&'a Queue>, bool)> {
-    let Ok(resolution) = objects.resolve_for_output(&name.queue, name.queue_manager.as_ref())
-    else {
-        return Some((Vec::new(), false));
+    target: &Target<'a>,
+    definitions: &mut Vec<&'a Queue>,
+) -> bool {
+    let Target::Cluster(cluster) = target else {
+        return true;
     };
-    let mut definitions = resolution.path;
-    let Target::Cluster(cluster) = &resolution.target else {
-        return Some((
-            definitions,
-            matches!(resolution.target, Target::Remote { .. }),
-        ));
-    };
-    for place in &cluster.places {
-        if let Some(instance) = place.queue {
-            definitions.push(&instance.definition);
-        } else if objects.is_uniform_peer(&place.member.queue_manager) {
-            let own = objects.queues.get(&cluster.queue);
-            definitions.push(own.filter(|it| is_shared(it))?);
-        }
-    }
-    Some((definitions, false))
+    let shared = objects
+        .queues
+        .get(&cluster.queue)
+        .filter(|it| is_shared(it));
+    cluster.places.iter().all(|place| {
+        let is_member = objects.is_uniform_peer(&place.member.queue_manager);
+        let instance = place.queue.map(|it| &*it.definition);
+        let known = instance.or(shared.filter(|_| is_member));
+        definitions.extend(known);
+        known.is_some() || !is_member
+    })
 }
 
 fn is_dynamic(queue: &Queue) -> bool {
@@ -91,42 +150,44 @@ pub(crate) fn is_shared(queue: &Queue) -> bool {
     queue.base().is_shared() && !is_dynamic(queue)
 }
 
-/// Notes that the putter of a message named `queue`, and was checked for it at this time.
-pub(crate) fn note_named(properties: &mut Properties, queue: &str, checked: Timestamp) {
+/// Whether a put failed because its name leads nowhere. The putter is checked at the retry then.
+pub(crate) const fn is_missing(reason: ReasonCode) -> bool {
+    matches!(
+        reason,
+        ReasonCode::UNKNOWN_OBJECT_NAME | ReasonCode::UNKNOWN_REMOTE_Q_MGR
+    )
+}
+
+/// Notes that a message is on its way to `queue`, and needs its putter's authority if that is redefined.
+pub(crate) fn note_destination(properties: &mut Properties, queue: &str, since: Since) {
     if Putter::of(properties).is_some() {
-        let (time, queue) = (checked.as_millis().to_be_bytes(), QueueName::mq_form(queue));
+        let (time, queue) = (since.0.as_millis().to_be_bytes(), QueueName::mq_form(queue));
         let stored = [&time[..], queue.as_bytes()].concat();
         properties.set_internal(InternalProperty::NamedDestination, stored.into());
     }
 }
 
 /// The time in that note. `None` if a definition or an operator chose `queue`, which needs no authority of the putter.
-pub(crate) fn named_at(properties: &Properties, queue: &QueueName) -> Option<Timestamp> {
+pub(crate) fn noted_since(properties: &Properties, queue: &QueueName) -> Option<Since> {
     let stored = properties.internal(InternalProperty::NamedDestination)?;
     let (time, named) = stored.split_first_chunk()?;
-    (named == queue.mq_name().as_bytes()).then(|| Timestamp::from_millis(u64::from_be_bytes(*time)))
+    let time = Timestamp::from_millis(u64::from_be_bytes(*time));
+    (named == queue.mq_name().as_bytes()).then_some(Since(time))
 }
 
-/// 2035 if the putter named this destination, it has been redefined since, and the putter may not put there now.
-pub(crate) fn check_named(
+/// Whether the message's note, or else `since`, makes `name` a redefined one that is closed to its putter.
+pub(crate) fn is_closed(
     objects: &QueueManager,
     properties: &Properties,
     name: &ObjectName,
-) -> Result<(), ReasonCode> {
-    let Some(checked) = named_at(properties, &name.queue).filter(|_| records_decide(objects))
-    else {
-        return Ok(());
+    since: Option<Since>,
+) -> bool {
+    let Some(since) = noted_since(properties, &name.queue).or(since) else {
+        return false;
     };
-    let is_redefined = match Defined::of(objects, name) {
-        Defined::Redirected(time) | Defined::Created(time) => {
-            time.saturating_add(DEFINITION_MARGIN) > checked
-        }
-        // The creator of a dynamic queue needs no record, and the other member checks for itself.
-        Defined::Dynamic(_) | Defined::OnMember | Defined::Undated => false,
-    };
-    let addressed = (&name.queue, name.queue_manager.as_ref());
-    if is_redefined && Putter::of(properties).is_some_and(|it| !it.may_reach(objects, addressed)) {
-        return Err(ReasonCode::NOT_AUTHORIZED);
-    }
-    Ok(())
+    records_decide(objects)
+        && Putter::of(properties).is_some_and(|putter| {
+            Meaning::of(objects, name).is_newer(since)
+                && !putter.may_reach(objects, (&name.queue, name.queue_manager.as_ref()))
+        })
 }

@@ -19,7 +19,7 @@ use ferrymq_objects::{
 };
 use ferrymq_types::{
     ApplicationType, CompletionCode, MessageDescriptor, PCF_COMMAND_QUEUE_MANAGER_EVENT,
-    PcfMessage, PcfParameter, Properties, QueueName, ReasonCode, TopicString,
+    PcfMessage, PcfParameter, QueueName, ReasonCode, TopicString,
 };
 use tracing::warn;
 
@@ -113,12 +113,10 @@ impl Asker {
         }
     }
 
-    /// Records the user in a message that it puts, if authority records decide.
-    pub(crate) fn record_putter(&self, objects: &QueueManager, properties: &mut Properties) {
-        if records_decide(objects) {
-            let putter = self.putter.get_or_init(|| Putter::new(objects, &self.user));
-            putter.record_in(properties);
-        }
+    /// The user as its messages record it, if authority records decide.
+    pub(crate) fn putter(&self, objects: &QueueManager) -> Option<&Putter> {
+        records_decide(objects)
+            .then(|| self.putter.get_or_init(|| Putter::new(objects, &self.user)))
     }
 
     pub(crate) fn has_role(&self) -> bool {

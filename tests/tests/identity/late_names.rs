@@ -2,7 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "helpers of tests fail as tests do")]
 
 use ferrymq_tests::command_line::{assert_has, text};
-use ferrymq_tests::traffic::{described, put_to};
+use ferrymq_tests::traffic::{described, put_to, subscribe_to};
 
 use super::installation::Installation;
 
@@ -127,4 +127,62 @@ async fn regression_a_report_does_not_enter_a_name_that_was_closed_since_the_put
     ours.wait_depth(1, DEAD, routes.len());
     assert_retry_is_refused(&ours);
     ours.wait_depth(1, "VAULT", 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn regression_a_report_does_not_enter_a_closed_queue_through_a_later_queue_manager_alias() {
+    let ours = started("ferrymq init ours", 1);
+    let put = described(put_to("ORDERS", "report"), |d| {
+        d.report = DELIVERY_REPORT;
+        d.reply_to_queue = "VAULT".into();
+        d.reply_to_queue_manager = "FORMER".into();
+    });
+    ours.client().await.put(put).await.unwrap();
+    ours.mqsc(1, "DEFINE QREMOTE(FORMER) RQMNAME(QM1)");
+    ours.app("get ORDERS");
+    ours.wait_depth(1, DEAD, 1);
+    ours.wait_depth(1, "VAULT", 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn authority_for_a_reply_to_alias_covers_the_reports_of_every_member() {
+    let ours = started("ferrymq init ours --uniform", 2);
+    ours.mqsc(2, "DEFINE QLOCAL(THERE) UNIFORM(NO)");
+    ours.mqsc(1, "DEFINE QREMOTE(REPLY) UNIFORM(NO) RNAME(VAULT)");
+    let mut put = described(put_to("THERE", "report"), |d| {
+        d.report = DELIVERY_REPORT;
+        d.reply_to_queue = "REPLY".into();
+    });
+    put.object_queue_manager = "QM2".into();
+    ours.client().await.put(put).await.unwrap();
+    ours.app("get THERE --wait 60s -m QM2");
+    ours.wait_depth(1, "VAULT", 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn regression_an_applications_subscription_does_not_follow_its_queue_into_a_closed_name() {
+    let mut ours = started("ferrymq init ours", 1);
+    ours.mqsc(1, "DEFINE QLOCAL(OUT)");
+    let session = ours.client().await.session().await.unwrap();
+    let mut call = subscribe_to("mine", "news");
+    call.queue = "OUT".into();
+    session
+        .subscribe(call)
+        .await
+        .unwrap()
+        .close()
+        .await
+        .unwrap();
+    drop(session);
+    ours.kill();
+    ours.start();
+
+    let define = "DEFINE QALIAS(OUT) TARGET(VAULT)";
+    ours.mqsc(1, &format!("DELETE QLOCAL(OUT)\n{CLOSE}\n{define}"));
+    // The publisher's authority does not count.
+    ours.admin("pub news refused --persistent");
+    ours.wait_depth(1, DEAD, 1);
+    ours.mqsc(1, GRANT);
+    ours.admin("pub news allowed --persistent");
+    assert_eq!(ours.admin("get VAULT"), "allowed");
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use ferrymq_objects::Binding;
 use ferrymq_selector::Selector;
-use ferrymq_types::{ChannelName, ObjectId, QueueName, ReasonCode, Sequence};
+use ferrymq_types::{ChannelName, ObjectId, QueueName, ReasonCode, Sequence, Timestamp};
 
 use super::Connections;
 use super::context::MessageContext;
@@ -42,6 +42,8 @@ pub(crate) struct Handle {
     selector: Option<Arc<Selector>>,
     /// Where its messages go, if a cluster has a choice.
     pub(crate) bound: Option<Bound>,
+    /// When its authority was checked.
+    opened: Timestamp,
 }
 
 impl Handle {
@@ -149,6 +151,19 @@ impl Connections {
         }
         check_same(queues, open)?;
         Ok(open.name.clone())
+    }
+
+    /// When `object` was opened, if it is a handle that is not tied to a local queue. Each put resolves its name again.
+    pub(crate) fn opened_elsewhere(
+        &self,
+        connection: ConnectionId,
+        object: &Object,
+    ) -> Option<Timestamp> {
+        let Object::Handle(handle) = object else {
+            return None;
+        };
+        let open = self.handles.get(&(connection, *handle))?;
+        open.queue.is_none().then_some(open.opened)
     }
 
     /// What is asked for its attributes through a handle.
@@ -328,7 +343,7 @@ impl Connections {
     pub(crate) fn insert(
         &mut self,
         key: (ConnectionId, HandleId),
-        name: ObjectName,
+        (name, opened): (ObjectName, Timestamp),
         options: OpenOptions,
         queue: Option<ObjectId>,
         selector: Option<Arc<Selector>>,
@@ -345,6 +360,7 @@ impl Connections {
             saved_context: None,
             selector,
             bound,
+            opened,
         };
         self.handles.insert(key, open);
     }

@@ -8,7 +8,7 @@ use super::Origin;
 use super::origin::dead_letter_header;
 use super::refused::user;
 use crate::api::ObjectName;
-use crate::redefinitions::Defined;
+use crate::redefinitions::{End, Meaning, Since, is_missing};
 use crate::topics::is_managed;
 
 const USER_IDENTIFIER_LENGTH: usize = 12;
@@ -19,10 +19,14 @@ pub(super) fn leads_to_closed_object(
     descriptor: &MessageDescriptor,
     origin: &Origin,
 ) -> bool {
-    let Some(name) = origin.name().filter(|it| is_redefined(objects, it, origin)) else {
+    let putter = Putter::of(&descriptor.properties);
+    let Some(name) = origin
+        .name()
+        .filter(|it| is_redefined(objects, it, origin, putter.as_ref()))
+    else {
         return false;
     };
-    if let Some(putter) = Putter::of(&descriptor.properties) {
+    if let Some(putter) = putter {
         return !putter.may_reach(objects, (&name.queue, name.queue_manager.as_ref()));
     }
     // Only the user's name is known. One that fills the field may be the beginning of another user's.
@@ -34,26 +38,33 @@ pub(super) fn leads_to_closed_object(
 }
 
 /// Whether the origin was missing or closed when the message failed, or has been created or may have been redirected since.
-fn is_redefined(objects: &QueueManager, name: &ObjectName, origin: &Origin) -> bool {
+fn is_redefined(
+    objects: &QueueManager,
+    name: &ObjectName,
+    origin: &Origin,
+    putter: Option<&Putter>,
+) -> bool {
     // These retries do not resolve the name again: they follow the recorded route or subscription.
     if origin.route.is_some() || origin.subscriber.is_some() && is_managed(&name.queue) {
         return false;
     }
-    if origin.reason == Some(ReasonCode::NOT_AUTHORIZED) {
+    if origin.reason == Some(ReasonCode::NOT_AUTHORIZED) || putter.is_some_and(Putter::wrote_header)
+    {
         return true;
     }
-    let was_missing = matches!(
-        origin.reason,
-        Some(ReasonCode::UNKNOWN_OBJECT_NAME | ReasonCode::UNKNOWN_REMOTE_Q_MGR)
-    );
-    let is_later = |time| origin.died.is_none_or(|died| time > died);
-    match Defined::of(objects, name) {
-        // An old definition whose target was missing gives the same reasons as a missing name.
-        Defined::Redirected(time) => is_later(time),
-        Defined::Created(time) | Defined::Dynamic(time) => was_missing || is_later(time),
-        Defined::OnMember => true,
-        Defined::Undated => was_missing,
-    }
+    let (meaning, died) = (Meaning::of(objects, name), origin.died);
+    // An old alias whose target was missing gives the same reasons. Without a putter, the check would refuse too much.
+    let was_missing =
+        origin.reason.is_some_and(is_missing) && (putter.is_some() || !meaning.is_renamed());
+    was_missing
+        || match meaning.end() {
+            End::OnMember => true,
+            End::Unresolved => false,
+            End::Dynamic(created) if !meaning.is_renamed() => died.is_none_or(|it| created > it),
+            End::Dynamic(_) | End::Queue(_) | End::Undated => {
+                meaning.is_newer(died.map_or(Since::EVER, Since::exactly))
+            }
+        }
 }
 
 /// Whether this queue manager dead-lettered a publication for the `DEST` of a `DEFINE SUB`. An administrator chose that name, and

@@ -16,8 +16,8 @@ use crate::limits::{
     INCOMPLETE_GROUP_WAIT, MOVE_REST, MOVE_STALL, MOVE_WINDOW, POLLING_PERIOD, PRESENCE_INTERVAL,
 };
 use crate::{
-    ClientReply, ClientRequest, ConnectionId, ConsumerFilter, Get, MatchIds, Object, ObjectName,
-    Offer, Presence, Put, Readiness, Reply, Request, SenderClaim, Source,
+    ClientReply, ClientRequest, ConnectionId, ConsumerFilter, Failure, Get, MatchIds, Object,
+    ObjectName, Offer, Presence, Put, Readiness, Reply, Request, SenderClaim, Source,
 };
 
 /// QM1 to QM4 with the queue `U`, in the uniform cluster C.
@@ -348,6 +348,12 @@ fn a_message_that_failed_and_expires_on_its_way_is_dead_lettered() {
 
 /// QM2 moves its first message to `U`.
 pub(super) fn arrive(bench: &mut Bench, mut moved: Put) {
+    moved.descriptor.set_placement(Placement::Moving);
+    receive(bench, moved).unwrap();
+}
+
+/// QM2 sends a message for `U`.
+pub(super) fn receive(bench: &mut Bench, mut moved: Put) -> Result<(), Failure> {
     let receiver = ConnectionId(9);
     let (channel, sender) = (channel_name("TO.QM1"), QueueManagerId::new([2; 16]));
     let open = Request::OpenReceiver {
@@ -368,9 +374,8 @@ pub(super) fn arrive(bench: &mut Bench, mut moved: Put) {
         ..ObjectName::local(queue_name("U"))
     });
     moved.syncpoint = Some(batch);
-    moved.descriptor.set_placement(Placement::Moving);
     bench.w.begin(receiver, batch);
-    bench.w.done_put(receiver, Request::Put(Box::new(moved)));
+    bench.w.answer(receiver, Request::Put(Box::new(moved))).1?;
     let commit = Request::CommitReceived {
         channel,
         sender,
@@ -379,6 +384,7 @@ pub(super) fn arrive(bench: &mut Bench, mut moved: Put) {
         last_number: number,
     };
     bench.w.done(receiver, commit);
+    Ok(())
 }
 
 #[test]

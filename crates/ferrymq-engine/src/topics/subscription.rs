@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use ferrymq_objects::{Attributes, KeptObject, SubscriptionTerms};
+use ferrymq_authority::{Putter, records_decide};
+use ferrymq_objects::{Attributes, KeptObject, QueueManager, SubscriptionTerms};
 use ferrymq_selector::{MessageFields, PublicationFields, Selector};
 use ferrymq_types::{
     AttributeValue, CorrelationId, MessageDescriptor, ObjectId, Position, QueueName, ReasonCode,
@@ -17,6 +18,7 @@ use crate::api::{ConnectionId, HandleId, ObjectName, Step};
 use crate::catalog::Catalog;
 use crate::journal::account_name;
 use crate::queues::Queues;
+use crate::redefinitions::{End, Meaning, Since};
 use crate::work::{BTreeSet, Rest};
 
 /// What a subscription is called that was given no name.
@@ -54,6 +56,8 @@ pub(crate) struct Subscription {
     /// Who has it open: at most one, unless it is a shared JMS subscription.
     pub(crate) users: BTreeSet<(ConnectionId, HandleId)>,
     pub(crate) jms: Option<JmsTerms>,
+    /// The application that chose its `DEST`, if authority records decided then.
+    pub(crate) putter: Option<Putter>,
     /// Set while it only waits for earlier publications of other members.
     pub(super) ended: Option<Ended>,
     /// Whether it has a row, which a non-durable one may have too.
@@ -94,6 +98,7 @@ impl Subscription {
             created,
             users: BTreeSet::new(),
             jms: None,
+            putter: None,
             ended: None,
             is_stored: origin != Origin::NonDurable,
             position: Position::ZERO,
@@ -148,6 +153,17 @@ impl Subscription {
         self.terms.destination.is_none() && self.managed.is_none()
     }
 
+    /// Whether an application chose its destination, which has been redefined and closed to it since. Other members know only
+    /// the publisher, so their queues are always checked here.
+    pub(crate) fn is_closed(&self, objects: &QueueManager, name: &ObjectName) -> bool {
+        let Some(putter) = self.putter.as_ref().filter(|_| records_decide(objects)) else {
+            return false;
+        };
+        let meaning = Meaning::of(objects, name);
+        (meaning.end() == End::OnMember || meaning.is_newer(Since::around(self.created)))
+            && !putter.may_reach(objects, (&name.queue, name.queue_manager.as_ref()))
+    }
+
     /// Where its publications go.
     pub(crate) fn destination(&self) -> ObjectName {
         match (&self.managed, &self.terms.destination) {
@@ -186,11 +202,17 @@ impl Subscription {
     pub(crate) fn from_row(catalog: &Catalog, mut row: SubscriptionRow) -> Option<Self> {
         let jms = JmsTerms::take_from(&mut row.definition);
         let ended = Ended::take_from(&mut row.definition);
+        let putter = Putter::take_from(&mut row.definition);
         let attributes: Attributes = row.definition.into_iter().collect();
         let definition = KeptObject::from_attributes(&attributes).ok()?;
         let terms = definition.terms(catalog.qmgr()).ok()?;
         let made = Self::new(definition, terms, row.id, Origin::Durable, row.created).ok()?;
-        Some(Self { jms, ended, ..made })
+        Some(Self {
+            jms,
+            putter,
+            ended,
+            ..made
+        })
     }
 
     pub(crate) fn stored_definition(&self, catalog: &Catalog) -> Vec<(String, AttributeValue)> {
@@ -206,6 +228,7 @@ impl Subscription {
         });
         pairs
             .chain(self.jms.iter().flat_map(JmsTerms::stored))
+            .chain(self.putter.iter().map(Putter::to_attribute))
             .collect()
     }
 

@@ -325,7 +325,7 @@ impl Caller {
     }
 
     /// A subscriber needs authority for the topic, and for a queue of its choice.
-    pub(super) fn subscribe(&self, call: Box<Subscribe>) -> Result<Request, Failure> {
+    pub(super) fn subscribe(&self, mut call: Box<Subscribe>) -> Result<Request, Failure> {
         let text = |keyword| {
             let value = call.attributes.get(keyword);
             value.and_then(AttributeValue::as_str).unwrap_or_default()
@@ -340,6 +340,15 @@ impl Caller {
             self.may_open(&queue, &[Authority::Put])?;
         }
         selector(text("SELECTOR"))?;
+        if call.attributes.get("DEST").is_some()
+            && let Some(putter) = self.client.asker.putter(&self.queue_manager().objects())
+        {
+            let given = call
+                .attributes
+                .iter()
+                .map(|(k, v)| (k.to_owned(), v.clone()));
+            call.attributes = given.chain([putter.to_attribute()]).collect();
+        }
         Ok(Request::Subscribe(call))
     }
 

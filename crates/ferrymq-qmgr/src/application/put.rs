@@ -92,7 +92,10 @@ impl Caller {
             descriptor.put_application_type = ApplicationType::UNIX;
             descriptor.application_origin_data.clear();
         }
-        asker.record_putter(&self.queue_manager().objects(), &mut descriptor.properties);
+        let objects = self.queue_manager().objects();
+        if let Some(putter) = asker.putter(&objects) {
+            putter.record_put(&objects, descriptor);
+        }
         descriptor.failure = None;
         descriptor.expires_at = call.expiry.map(|after| self.now().saturating_add(after));
         put.options.deliver_at =

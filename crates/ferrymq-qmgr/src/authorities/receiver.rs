@@ -154,10 +154,10 @@ impl ReceiverAuthority {
         };
         if self.by_context && self.user().administrator {
             let user = super::user_named(descriptor.user_identifier.trim_end());
-            putter(&user).record_in(properties);
+            putter(&user).record_put(objects, descriptor);
         } else {
             let own = self.channel.putter.get_or_init(|| putter(self.user()));
-            own.record_in(properties);
+            own.record_put(objects, descriptor);
         }
     }
 

@@ -116,7 +116,7 @@ impl PlanningHandler<'_> {
         let mut target = queue.base.name.to_string();
         if let Some((queue, there)) = &remote {
             if edited.to.is_none() {
-                moving.mark_return(&mut message.descriptor);
+                moving.mark_return(&mut message.descriptor, true, step.now);
             }
             let properties = &mut message.descriptor.properties;
             admit_shared_topic(self.catalog, (queue, there), properties)?;

@@ -12,6 +12,7 @@ use crate::api::Step;
 use crate::entry::Entry;
 use crate::handlers::routing::with_transmission_header;
 use crate::queues::Watched;
+use crate::redefinitions::{Since, note_destination};
 use crate::redistribution::transit;
 use crate::topics::is_managed;
 
@@ -70,6 +71,11 @@ impl PlanningHandler<'_> {
             sent.record_expiry();
             sent.expires_at = None;
         }
+        note_destination(
+            &mut sent.properties,
+            name.as_str(),
+            Since::exactly(step.now),
+        );
         let names = (name, Some(member));
         let wrapped =
             with_transmission_header(self.catalog, sent, &row.header, Bytes::new(), names, step);
@@ -122,6 +128,7 @@ impl PlanningHandler<'_> {
             ..
         } = *own;
         let transit::DeliveryState { delivery, pardons } = transit::unpack(&mut descriptor);
+        descriptor.properties.clear_transit();
         descriptor.put_time = row.descriptor.put_time;
         let me = &self.catalog.qmgr().attributes.name;
         descriptor.put_queue_manager.take_if(|name| name == me);

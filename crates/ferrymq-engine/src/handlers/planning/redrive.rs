@@ -21,6 +21,7 @@ use crate::dead_letters::{
 };
 use crate::entry::Entry;
 use crate::handlers::routing::{Destination, on_its_way, routing_handler};
+use crate::redefinitions::{Since, note_destination};
 use crate::topics::PUBLICATIONS;
 
 /// A message that is moved.
@@ -63,7 +64,16 @@ pub(crate) struct Order<'a> {
 impl Moving {
     /// Lets channels carry the record of a retry to the queue manager where it failed, which continues its counts and finds the
     /// subscription by name. They drop the record of every other live message.
-    pub(super) fn mark_return(&self, retry: &mut MessageDescriptor) {
+    /// A member checks the putter if the queue is redefined before the retry arrives.
+    pub(super) fn mark_return(
+        &self,
+        retry: &mut MessageDescriptor,
+        is_remote: bool,
+        now: Timestamp,
+    ) {
+        if let Some(queue) = self.origin.queue.as_ref().filter(|_| is_remote) {
+            note_destination(&mut retry.properties, queue.as_str(), Since::exactly(now));
+        }
         let before = self.row.descriptor.failure.as_deref();
         let is_foreign = before.and_then(FailureRecord::foreign).is_some();
         if self.origin.elsewhere.is_some()
@@ -358,7 +368,7 @@ impl PlanningHandler<'_> {
             self.as_put(&moving, order, step.now)
         };
         if is_return && !is_dead && !order.header {
-            moving.mark_return(&mut message.0);
+            moving.mark_return(&mut message.0, destination.remote.is_some(), step.now);
         }
         let is_retry = !is_dead && moving.origin.queue.as_ref() == Some(name);
         if is_retry

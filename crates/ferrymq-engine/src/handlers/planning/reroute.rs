@@ -12,7 +12,7 @@ use super::{Moved, Plan, PlanningHandler};
 use crate::api::{ChannelHealth, ObjectName, State, Step};
 use crate::entry::length_of;
 use crate::handlers::availability::availability_handler;
-use crate::redefinitions::check_named;
+use crate::redefinitions::is_closed;
 use crate::routes::{NOT_FIXED, Wish};
 use crate::topics::PUBLICATIONS;
 
@@ -77,7 +77,9 @@ impl PlanningHandler<'_> {
         if found.path.iter().any(|q| q.base().put == Enabled::No) {
             return None;
         }
-        check_named(&qmgr, &properties, &name).ok()?;
+        if is_closed(&qmgr, &properties, &name, None) {
+            return None;
+        }
         properties.clear_transit();
         let (target, descriptor, rest) = match found.target {
             Target::Local(local) => {

@@ -113,7 +113,7 @@ impl CopyHandler<'_> {
             publication.for_another(true, None, None)?,
             publications_at(member)?,
         );
-        self.address(step, message, &name, false, false, copies)
+        self.address(step, message, &name, None, false, copies)
     }
 
     /// Addresses a publication to each other queue manager that is to hear of it, and says how many share its topic. A queue manager counts as a durable
@@ -151,7 +151,7 @@ impl CopyHandler<'_> {
                 publication.for_another(retain, is_member.then_some(step.now), due)?,
                 publications_at(other)?,
             );
-            match self.address(step, message, &name, false, may_dead_letter, copies) {
+            match self.address(step, message, &name, None, may_dead_letter, copies) {
                 Ok(()) => {
                     if let Some(copy) = copies.addressed.last_mut() {
                         copy.is_sent_early = due.is_some();

@@ -4,6 +4,7 @@
 use std::cell::OnceCell;
 use std::sync::Arc;
 
+use ferrymq_authority::Putter;
 use ferrymq_objects::{
     DefinitionType, LocalQueue, PublicationCorrelation, PublicationPriority, Queue, RETAINED_QUEUE,
 };
@@ -23,9 +24,10 @@ use crate::entry::{ROW_BYTES, new_entry};
 use crate::handlers::commit::commit_handler;
 use crate::handlers::messages::message_handler;
 use crate::handlers::provisioning::provisioning_handler;
-use crate::handlers::routing::{Checked, Report, routing_handler};
+use crate::handlers::routing::{Checked, Report, routing_handler, unless_closed};
 use crate::journal::{Journal, Note};
 use crate::queues::Queues;
+use crate::redefinitions::Since;
 use crate::routes::Wish;
 use crate::topics::{
     PERSISTENCE_PROPERTY, Subscription, TOPIC_PROPERTY, VERSION_PROPERTY, is_managed,
@@ -323,13 +325,12 @@ impl CopyHandler<'_> {
             return Err(ReasonCode::INVALID_DESTINATION);
         }
         let message = publication.copy_for(subscription)?;
-        let as_queue_defined = subscription.terms.priority == PublicationPriority::AsQueueDefined;
         let name = subscription.destination();
         self.address(
             step,
             message,
             &name,
-            as_queue_defined,
+            Some(subscription),
             may_dead_letter,
             copies,
         )
@@ -341,11 +342,11 @@ impl CopyHandler<'_> {
         step: &mut Step<'_>,
         message: Message,
         name: &ObjectName,
-        as_queue_defined: bool,
+        subscription: Option<&Subscription>,
         may_dead_letter: bool,
         copies: &mut Copies,
     ) -> Result<(), ReasonCode> {
-        let refusal = match self.check_copy(step, &message, name, as_queue_defined, copies) {
+        let refusal = match self.check_copy(step, &message, name, subscription, copies) {
             Ok(checked) => match copies.plan(self.queues, checked.queue) {
                 Ok(()) => {
                     let report = self.report_of_copy(step, &checked);
@@ -386,7 +387,7 @@ impl CopyHandler<'_> {
         step: &mut Step<'_>,
         message: &Message,
         name: &ObjectName,
-        as_queue_defined: bool,
+        subscription: Option<&Subscription>,
         copies: &Copies,
     ) -> Result<Checked, Failure> {
         let qmgr = Arc::clone(self.catalog.qmgr());
@@ -394,16 +395,32 @@ impl CopyHandler<'_> {
             is_accepted: copies.is_accepted,
             ..Wish::default()
         };
-        let route = routing_handler!(self).route(&qmgr, name, &wish)?;
+        let route = routing_handler!(self).route(&qmgr, name, &wish);
+        let is_closed = || subscription.is_some_and(|it| it.is_closed(&qmgr, name));
+        let route = unless_closed(route, name, is_closed)?;
+        // A publisher who may put there could be the subscriber, and could delay the copy until the name is closed.
+        let is_chosen = subscription.is_some_and(|it| it.putter.is_some());
+        let since = route.since(
+            &qmgr,
+            &message.descriptor,
+            name,
+            is_chosen.then(|| Since::around(step.now)),
+        );
+        let since = since.filter(|_| {
+            Putter::of(&message.descriptor.properties)
+                .is_some_and(|it| it.may_reach(&qmgr, (&name.queue, name.queue_manager.as_ref())))
+        });
         let mut put = Put::passing_on(message, name.clone());
-        if as_queue_defined {
+        if subscription.is_some_and(|it| it.terms.priority == PublicationPriority::AsQueueDefined) {
             put.priority = None;
         }
         // What is gone with the connection is lost with it: nothing is written for it.
         if route.queue.definition_type == DefinitionType::TemporaryDynamic {
             put.persistence = Some(Persistence::NonPersistent);
         }
-        routing_handler!(self).check_put(step, put, &route)
+        let mut checked = routing_handler!(self).check_put(step, put, &route)?;
+        route.note_destination(&mut checked.message.descriptor, since);
+        Ok(checked)
     }
 
     /// The confirmation that a copy arrived, if the publisher asked for such.
@@ -476,7 +493,7 @@ impl CopyHandler<'_> {
         copies: &mut Copies,
     ) -> Result<(), ReasonCode> {
         let name = ObjectName::local(queue.base.name.clone());
-        let checked = self.check_copy(step, message, &name, false, copies);
+        let checked = self.check_copy(step, message, &name, None, copies);
         let checked = checked.map_err(|failure| failure.reason)?;
         copies.plan(self.queues, checked.queue)?;
         copies.addressed.push(Addressed {

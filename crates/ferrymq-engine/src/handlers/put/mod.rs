@@ -17,8 +17,7 @@ use ferrymq_types::{
 
 use super::handler;
 use crate::api::{
-    Answer, ConnectionId, Failure, Object, ObjectName, Put, PutDone, Reply, State, Step,
-    with_destination,
+    Answer, ConnectionId, Object, ObjectName, Put, PutDone, Reply, State, Step, with_destination,
 };
 use crate::bodies::{Bodies, memory_bytes};
 use crate::catalog::Catalog;
@@ -28,10 +27,11 @@ use crate::dead_letters::{DeadLetters, embedded_header, note_refusal, record_cha
 use crate::entry::{ROW_BYTES, new_entry};
 use crate::handlers::commit::{CommitRecord, commit_handler};
 use crate::handlers::messages::message_handler;
-use crate::handlers::routing::{Report, routing_handler};
+use crate::handlers::routing::{Report, routing_handler, unless_closed};
 use crate::jobs::Jobs;
 use crate::journal::Journal;
 use crate::queues::{Known, Queues};
+use crate::redefinitions::{Since, is_closed};
 use crate::redistribution::Redistribution;
 use crate::routes::Routes;
 use crate::topics::Topics;
@@ -127,15 +127,22 @@ impl PutHandler<'_> {
             wish.place = None;
             route = routing_handler!(self).route(&qmgr, &name, &wish);
         }
-        let mut route = match route {
+        let opened = self.connections.opened_elsewhere(connection, &put.object);
+        let is_closed = || {
+            is_closed(
+                &qmgr,
+                &put.descriptor.properties,
+                &name,
+                opened.map(Since::exactly),
+            )
+        };
+        let mut route = match unless_closed(route, &name, is_closed) {
             Ok(route) => route,
             Err(why) => return self.discard_if_late(step, connection, &put, why),
         };
-        // The put of an application or a receiver has just been checked, unless another member sent it.
-        let now = (!wish.is_accepted).then_some(step.now);
-        let named = route
-            .check_named(&qmgr, &put.descriptor, &name, now)
-            .map_err(|reason| Failure::of(reason, &name.queue))?;
+        // Another member's message has a note of its own, if it needs one.
+        let since = (!wish.is_accepted).then(|| Since::around(opened.unwrap_or(step.now)));
+        let since = route.since(&qmgr, &put.descriptor, &name, since);
         let pin = Pin::of(self.connections, connection, &put, &name);
         drop(name);
         if let (Object::Handle(handle), Some(place)) = (&put.object, route.place.take()) {
@@ -165,7 +172,8 @@ impl PutHandler<'_> {
                 step.now,
             )?;
         let mut checked = routing_handler!(self).check_put(step, put, &route)?;
-        route.note_named(&mut checked.message.descriptor, named);
+        let since = since.or(overflows.then_some(Since::exactly(step.now)));
+        route.note_destination(&mut checked.message.descriptor, since);
         if overflows {
             room::mark_moving(&mut checked.message.descriptor);
         }

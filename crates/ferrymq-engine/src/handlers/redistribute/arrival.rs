@@ -19,6 +19,7 @@ use crate::catalog::{Catalog, ID_BIT};
 use crate::entry::{Member, ROW_BYTES};
 use crate::handlers::commit::commit_handler;
 use crate::limits::MOVE_STALL;
+use crate::redefinitions::is_closed;
 use crate::redistribution::Wish;
 use crate::redistribution::transit::DeliveryState;
 
@@ -109,7 +110,8 @@ impl RedistributeHandler<'_> {
         };
         let is_move = name.queue_manager.as_ref() == Some(&qmgr.attributes.name)
             && qmgr.clusters.members.iter().any(is_uniform)
-            && qmgr.clusters.ways.contains_key(&receiver.row.sender_name);
+            && qmgr.clusters.ways.contains_key(&receiver.row.sender_name)
+            && !is_closed(qmgr, &put.descriptor.properties, name, None);
         let queue = self.catalog.local(&name.queue).ok().filter(|_| is_move)?;
         Some((put.syncpoint?, queue))
     }
@@ -133,6 +135,7 @@ impl RedistributeHandler<'_> {
             body: put.body,
         };
         let descriptor = &mut message.descriptor;
+        descriptor.properties.clear_transit();
         let is_bound = descriptor.placement() == Placement::Bound;
         // The hop limit is for routes that loop, not for messages that follow their consumers.
         descriptor.channel_hops = descriptor.hops().saturating_sub(1);

@@ -2,15 +2,13 @@
 
 use ferrymq_authority::{admit_topics, topic_of_alias};
 use ferrymq_objects::{Enabled, LocalQueue, Queue, QueueManager};
-use ferrymq_types::{
-    MessageDescriptor, Properties, QueueManagerName, QueueName, ReasonCode, Timestamp,
-};
+use ferrymq_types::{MessageDescriptor, Properties, QueueManagerName, QueueName, ReasonCode};
 
 use super::{Route, RoutingHandler};
 use crate::api::{Failure, ObjectName};
 use crate::catalog::Catalog;
 use crate::limits::OVERFILL_MAX;
-use crate::redefinitions::{check_named, is_shared, named_at, note_named};
+use crate::redefinitions::{Since, is_missing, is_shared, note_destination, noted_since};
 
 /// Admits a message that is retried or moved for the topic of a shared alias on another member. Its authority was checked for that
 /// topic, but not for an alias that only the other member has.
@@ -25,29 +23,40 @@ pub(crate) fn admit_shared_topic(
     topic.map_or(Ok(()), |topic| admit_topics(properties, &[topic]))
 }
 
+/// Refuses a route with 2035 if its name `is_closed`. That also replaces the failure of an incomplete definition, whose dead
+/// letter would be retried unchecked.
+pub(crate) fn unless_closed<'a>(
+    route: Result<Route<'a>, Failure>,
+    name: &ObjectName,
+    is_closed: impl FnOnce() -> bool,
+) -> Result<Route<'a>, Failure> {
+    if !route.as_ref().is_err_and(|it| is_missing(it.reason)) && is_closed() {
+        return Err(Failure::of(ReasonCode::NOT_AUTHORIZED, &name.queue));
+    }
+    route
+}
+
 impl<'a> Route<'a> {
-    /// Repeats the check of a destination that the putter named earlier. `checked` is the time of a check that has just been made.
-    /// Returns the time for [`Self::note_named`], if the name will be resolved again.
-    pub(crate) fn check_named(
+    /// The time for [`Self::note_destination`]: that of the message's note, or else `since`. `None` if it needs no note.
+    pub(crate) fn since(
         &self,
         qmgr: &QueueManager,
         descriptor: &MessageDescriptor,
         name: &ObjectName,
-        checked: Option<Timestamp>,
-    ) -> Result<Option<Timestamp>, ReasonCode> {
-        check_named(qmgr, &descriptor.properties, name)?;
-        let checked = named_at(&descriptor.properties, &name.queue).or(checked);
-        Ok(checked.filter(|_| self.resolves_again(qmgr, name)))
+        since: Option<Since>,
+    ) -> Option<Since> {
+        let since = noted_since(&descriptor.properties, &name.queue).or(since);
+        since.filter(|_| self.resolves_again(qmgr, name))
     }
 
-    /// Lets the next queue manager repeat that check.
-    pub(crate) fn note_named(
+    /// Lets the next queue manager check the putter if the destination has been redefined there.
+    pub(crate) fn note_destination(
         &self,
         descriptor: &mut MessageDescriptor,
-        checked: Option<Timestamp>,
+        since: Option<Since>,
     ) {
-        if let Some(((queue, _), checked)) = self.remote.as_ref().zip(checked) {
-            note_named(&mut descriptor.properties, queue.as_str(), checked);
+        if let Some(((queue, _), since)) = self.remote.as_ref().zip(since) {
+            note_destination(&mut descriptor.properties, queue.as_str(), since);
         }
     }
 

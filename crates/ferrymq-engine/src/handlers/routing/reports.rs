@@ -5,19 +5,20 @@
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
+use ferrymq_authority::Putter;
 use ferrymq_types::{
     AccountReason, ApplicationType, CorrelationId, DeadLetterHeader, Message, MessageDescriptor,
     MessageId, MessageType, ObjectId, ReasonCode, ReportOptions, RequestedReport, Timestamp,
     TransmissionHeader,
 };
 
-use super::{Checked, RoutingHandler};
+use super::{Checked, RoutingHandler, unless_closed};
 use crate::api::{ObjectName, Put, Step};
 use crate::bodies::memory_bytes;
 use crate::dead_letters::record_long_destination;
 use crate::entry::ROW_BYTES;
 use crate::journal::{Detail, Note, account_name};
-use crate::redefinitions::note_named;
+use crate::redefinitions::{Since, is_closed, note_destination};
 use crate::routes::Wish;
 
 /// Bytes of application data in a report `WITH_DATA`.
@@ -84,11 +85,13 @@ pub fn report_about(
     };
     descriptor.properties.remove_destination();
     descriptor.properties.clear_transit();
-    note_named(
-        &mut descriptor.properties,
-        &from.reply_to_queue,
-        from.put_time,
-    );
+    if Putter::of(&from.properties).is_some_and(|it| !it.used_reply_alias()) {
+        note_destination(
+            &mut descriptor.properties,
+            &from.reply_to_queue,
+            Since::EVER,
+        );
+    }
     if !header.is_empty() || !body.is_empty() {
         descriptor.format.clone_from(&described.format);
         descriptor.encoding = described.encoding;
@@ -247,13 +250,14 @@ impl RoutingHandler<'_> {
         let name = ObjectName::parse(queue, queue_manager)?;
         let qmgr = Arc::clone(self.catalog.qmgr());
         let route = self.route(&qmgr, &name, &Wish::default());
-        let route = route.map_err(|failure| failure.reason)?;
-        let named = route.check_named(&qmgr, &message.descriptor, &name, None)?;
+        let is_closed = || is_closed(&qmgr, &message.descriptor.properties, &name, None);
+        let route = unless_closed(route, &name, is_closed).map_err(|failure| failure.reason)?;
+        let since = route.since(&qmgr, &message.descriptor, &name, None);
         let checked = self.check_put(step, Put::passing_on(message, name), &route);
         let Checked {
             queue, mut message, ..
         } = checked.map_err(|failure| failure.reason)?;
-        route.note_named(&mut message.descriptor, named);
+        route.note_destination(&mut message.descriptor, since);
         self.bodies
             .check_memory(message.descriptor.persistence, memory_bytes(&message))?;
         Ok(Report::To {

@@ -5,6 +5,7 @@ mod definitions;
 mod jms;
 mod retained;
 
+use ferrymq_authority::Putter;
 use ferrymq_objects::{
     Attributes, Command, DefaultInputUse, DefinitionType, Enabled, KeptObject, ModelQueue, Queue,
     SubscriptionTerms,
@@ -119,6 +120,15 @@ impl SubscriptionHandler<'_> {
         if wanted.name.is_empty() && (wanted.durable || !wanted.create) {
             return Err(ReasonCode::SUB_NAME_ERROR.into());
         }
+        let mut given = Vec::from_iter(
+            wanted
+                .attributes
+                .iter()
+                .map(|(k, v)| (k.to_owned(), v.clone())),
+        );
+        let can_store = self.catalog.command_version() >= Command::VERSION_OF_STORE_REVISION_1;
+        let putter = Putter::take_from(&mut given).filter(|_| can_store);
+        wanted.attributes = given.into_iter().collect();
         let found = self.topics.number_of(&wanted.name);
         let (number, after) = match found {
             Some(number) => {
@@ -126,7 +136,9 @@ impl SubscriptionHandler<'_> {
                 (number, Position::ZERO)
             }
             None if wanted.create => {
-                let (number, new) = self.new_subscription(step, connection, &mut wanted, None)?;
+                let (number, mut new) =
+                    self.new_subscription(step, connection, &mut wanted, None)?;
+                new.putter = putter;
                 (number, self.add_subscription(step, number, new)?)
             }
             None => return Err(Failure::of(ReasonCode::NO_SUBSCRIPTION, &wanted.name)),

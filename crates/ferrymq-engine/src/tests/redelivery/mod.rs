@@ -17,6 +17,7 @@ mod living;
 mod moves;
 mod publications;
 mod queue_names;
+mod redefined_arrival;
 mod redefined_origin;
 mod refiling;
 mod rejecting;

@@ -15,7 +15,7 @@ use super::stored_fields::{bind_as, guarded};
 use super::subscribers::{TOPIC, failed, subscribe};
 use super::*;
 use crate::tests::harness::{alias, channel_name, local, remote};
-use crate::{DeadLetterRequest, MoveTo};
+use crate::{Context, DeadLetterRequest, MoveTo};
 
 /// What a descriptor holds of the user `payments-service`.
 const CUT_NAME: &str = "payments-ser";
@@ -46,7 +46,7 @@ enum Records {
     ExactOnly,
 }
 
-fn grant(qmgr: &mut QueueManager, profile: &str, entity: Entity, allowed: &[Authority]) {
+pub(super) fn grant(qmgr: &mut QueueManager, profile: &str, entity: Entity, allowed: &[Authority]) {
     let profile = AuthorityProfile::new(AuthorityObject::Queue, profile).unwrap();
     let records = qmgr.authorities.entry(profile).or_default();
     records.insert(entity, allowed.iter().copied().collect());
@@ -172,7 +172,7 @@ fn regression_a_retry_to_a_new_closed_name_needs_the_authority_of_the_messages_u
 }
 
 /// A member of the group `Payments`, with a name that no descriptor holds.
-fn putter(w: &World) -> Putter {
+pub(super) fn putter(w: &World) -> Putter {
     let user = User {
         name: "payments-service".into(),
         groups: ["Payments".into()].into(),
@@ -219,26 +219,43 @@ fn a_retry_checks_the_putter_only_for_a_redefined_name() {
 }
 
 #[test]
-fn a_report_checks_the_putter_only_for_a_name_that_may_be_newer_than_the_put() {
+fn a_report_needs_its_putters_authority_whatever_the_put_time_says() {
     const COD: u32 = 0x800;
-    // Seconds between the definition and the put. Within a minute, the clocks of two nodes may have misled.
-    for (age, is_checked) in [(0, true), (59, true), (61, false)] {
-        for granted in ["OUT", "VIA", "OTHER"] {
-            let w = &mut guarded(13);
-            define_out(w, w.now, granted);
-            w.now = w.now.saturating_add(Duration::from_secs(age));
-            let mut message = put("A", "x");
-            message.descriptor.report = ReportOptions::from_bits(COD);
-            message.descriptor.reply_to_queue = "OUT".into();
-            putter(w).record_in(&mut message.descriptor.properties);
-            w.done_put(C1, Request::Put(Box::new(message)));
-            w.get(get("A"));
+    for granted in ["OUT", "VIA", "OTHER"] {
+        let w = &mut guarded(13);
+        define_out(w, w.now, granted);
+        let mut message = put("A", "x");
+        message.context = Context::SetAll;
+        message.descriptor.put_time = w.now.saturating_add(Duration::from_hours(1));
+        message.descriptor.report = ReportOptions::from_bits(COD);
+        message.descriptor.reply_to_queue = "OUT".into();
+        putter(w).record_put(&w.qmgr, &mut message.descriptor);
+        w.done_put(C1, Request::Put(Box::new(message)));
+        w.get(get("A"));
 
-            let is_refused = is_checked && granted == "OTHER";
-            let depths = [w.browse("OUT").len(), w.browse("DLQ").len()];
-            let expected = if is_refused { [0, 1] } else { [1, 0] };
-            assert_eq!(depths, expected, "{age} {granted}");
-        }
+        let depths = [w.depth("OUT"), w.depth("DLQ")];
+        assert_eq!(
+            depths,
+            if granted == "OTHER" { [0, 1] } else { [1, 0] },
+            "{granted}"
+        );
+    }
+}
+
+#[test]
+fn regression_the_time_in_an_applications_own_header_does_not_spare_its_retry() {
+    for granted in ["OUT", "OTHER"] {
+        let w = &mut guarded(13);
+        let mut message = put("DLQ", "x");
+        let (d, full) = (&mut message.descriptor, ReasonCode::Q_FULL);
+        let future = w.now.saturating_add(Duration::from_hours(1));
+        let header = DeadLetterHeader::wrap(d, &message.header, full, "OUT", "QM1", "app", future);
+        message.body = [header, message.body].concat().into();
+        putter(w).record_put(&w.qmgr, d);
+        w.done_put(C1, Request::Put(Box::new(message)));
+        define_out(w, w.now.saturating_add(SECOND), granted);
+        let retried = operate(w, request("DLQ", MoveTo::Origin), 1, None);
+        assert_eq!(retried == 1, granted == "OUT");
     }
 }
 

@@ -1,0 +1,136 @@
+//! A name is redefined while a message is on its way to it from another member.
+
+use std::time::Duration;
+
+use ferrymq_objects::{Authority, AuthorityChecks, Entity, ObjectKind, Queue};
+use ferrymq_types::{DeadLetterHeader, ReasonCode, Timestamp};
+
+use super::exact_undo::operate;
+use super::moves::request;
+use super::redefined_origin::{grant, putter};
+use crate::limits::POLLING_PERIOD;
+use crate::tests::cluster::Bench;
+use crate::tests::forwarding::deliver;
+use crate::tests::harness::{C1, alias, local, put, qmgr_name, queue_name, remote};
+use crate::tests::redistribution::{bench, offer, pass, receive};
+use crate::{MoveTo, Object, ObjectName, OpenOptions, Readiness, Reply, Request};
+
+const HOUR: Duration = Duration::from_hours(1);
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Trip {
+    Put,
+    OldHandle,
+    Move,
+    Retry,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Change {
+    Nothing,
+    Recreated,
+    Alias,
+    IncompleteRemote,
+}
+
+/// Sends a message to `U` on QM2. Returns when that name was last checked.
+fn send(bench: &mut Bench, trip: Trip) -> Timestamp {
+    let name = ObjectName {
+        queue: queue_name("U"),
+        queue_manager: Some(qmgr_name("QM2")),
+    };
+    let (mut message, mut checked) = (put("U", "x"), bench.w.now);
+    putter(&bench.w).record_in(&mut message.descriptor.properties);
+    match trip {
+        Trip::Put => message.object = Object::Named(name),
+        Trip::OldHandle => {
+            let open = Request::Open {
+                name,
+                options: OpenOptions {
+                    output: true,
+                    ..OpenOptions::default()
+                },
+                dynamic_name: None,
+                selector: None,
+            };
+            let Ok(Reply::Opened(opened)) = bench.w.answer(C1, open).1 else {
+                panic!("no handle");
+            };
+            message.object = Object::Handle(opened.handle);
+            bench.w.pass(HOUR);
+        }
+        Trip::Move => {}
+        Trip::Retry => {
+            let (d, full) = (&mut message.descriptor, ReasonCode::Q_FULL);
+            message.header =
+                DeadLetterHeader::wrap(d, &message.header, full, "U", "QM2", "QM1", checked);
+            message.object = Object::Named(ObjectName::local(queue_name("DLQ")));
+        }
+    }
+    bench.w.put(message);
+    if trip == Trip::Move {
+        offer(bench, "QM2", "U", Readiness::Waiting);
+        pass(bench, POLLING_PERIOD);
+        checked = bench.w.now;
+    } else if trip == Trip::Retry {
+        assert_eq!(
+            operate(&mut bench.w, request("DLQ", MoveTo::Origin), 1, None),
+            1
+        );
+    }
+    checked
+}
+
+#[test]
+fn regression_an_arrival_needs_its_putters_authority_only_for_a_redefined_name() {
+    let changes = [
+        Change::Nothing,
+        Change::Recreated,
+        Change::Alias,
+        Change::IncompleteRemote,
+    ];
+    for trip in [Trip::Put, Trip::OldHandle, Trip::Move, Trip::Retry] {
+        for (change, granted) in changes.iter().flat_map(|it| [(*it, "U"), (*it, "OTHER")]) {
+            let bench = &mut bench();
+            bench.define("QM1", ObjectKind::LocalQueue, "DLQ", &[]);
+            bench.w.pass(HOUR);
+            let later = send(bench, trip).saturating_add(Duration::from_secs(1));
+            let sent = deliver(&mut bench.w).remove(0).message;
+
+            // This member plays the receiving one too.
+            bench.w.alter(|qmgr| {
+                qmgr.attributes.authority_checks = AuthorityChecks::Enabled;
+                grant(
+                    qmgr,
+                    granted,
+                    Entity::Group("Payments".into()),
+                    &[Authority::Put],
+                );
+                let (mut new, mut other) = (local(900, "U"), alias(900, "U", "DLQ"));
+                let mut incomplete = remote(900, "U");
+                incomplete.transmission_queue = Some(queue_name("MISSING"));
+                (new.created, other.base.altered, incomplete.base.altered) = (later, later, later);
+                let queue = match change {
+                    Change::Nothing => return,
+                    Change::Recreated => Queue::Local(new),
+                    Change::Alias => Queue::Alias(other),
+                    Change::IncompleteRemote => Queue::Remote(incomplete),
+                };
+                qmgr.queues.insert(queue_name("U"), queue);
+            });
+            let mut arriving = put("U", "x");
+            arriving.descriptor.properties = sent.descriptor.properties.clone();
+            arriving
+                .descriptor
+                .set_placement(sent.descriptor.placement());
+            let expected = match change {
+                Change::Nothing => Ok(()),
+                _ if granted == "OTHER" => Err(ReasonCode::NOT_AUTHORIZED),
+                Change::IncompleteRemote => Err(ReasonCode::UNKNOWN_XMIT_Q),
+                Change::Recreated | Change::Alias => Ok(()),
+            };
+            let result = receive(bench, arriving).map_err(|it| it.reason);
+            assert_eq!(result, expected, "{trip:?} {change:?} {granted}");
+        }
+    }
+}
