@@ -2,15 +2,21 @@
 //! a name later, when that may lead somewhere else. `UserIdentifier` cannot serve: it is cut and has no groups.
 
 use ferrymq_objects::{Authority, AuthorityObject, Enabled, Entity, Queue, QueueManager};
-use ferrymq_types::{AttributeValue, InternalProperty, MessageDescriptor, Properties, QueueName};
+use ferrymq_types::{
+    AttributeValue, InternalProperty, MessageDescriptor, MessageType, Properties, QueueManagerName,
+    QueueName,
+};
 
-use crate::rights::{User, check, opened};
+use crate::rights::{User, check, entity_rights, opened};
 use crate::routes::{Addressed, is_checked_there};
 
 const KEY: InternalProperty = InternalProperty::Putter;
 
 /// The stored form is one byte of flags, then the user's name and its groups, each after its length in one byte.
-const BYTES_MAX: usize = 256;
+const BYTES_MAX: usize = 4096;
+
+/// A group that may put nowhere yet is kept only within this length.
+const SPARE_BYTES_MAX: usize = 256;
 
 const ADMINISTRATOR: u8 = 1;
 const RELIES_ON_RECEIVERS: u8 = 2;
@@ -25,7 +31,7 @@ const ATTRIBUTE: &str = "ferrymq.user";
 pub struct Putter(Properties);
 
 impl Putter {
-    /// Records an application's user, or that of a partner's channel. If its groups do not all fit, those that have records come first.
+    /// Records an application's user, or that of a partner's channel.
     #[must_use]
     pub fn new(objects: &QueueManager, user: &User) -> Self {
         Self::with_flags(objects, user, 0)
@@ -42,16 +48,18 @@ impl Putter {
         if user.administrator {
             stored = vec![ADMINISTRATOR];
         } else {
-            if !push_name(&mut stored, &user.name) {
+            if !push_name(&mut stored, &user.name, BYTES_MAX) {
                 stored.push(0);
             }
-            let mut groups = Vec::from_iter(&user.groups);
-            groups.sort_by_cached_key(|name| {
+            let (granted, spare): (Vec<_>, Vec<_>) = user.groups.iter().partition(|name| {
                 let group = Entity::Group((*name).clone());
-                !(objects.authorities.values()).any(|records| records.contains_key(&group))
+                let mut own = objects.authorities.values().filter_map(|it| it.get(&group));
+                own.any(|allowed| allowed.contains(&Authority::Put))
             });
-            for group in groups {
-                push_name(&mut stored, group);
+            for (groups, length_max) in [(granted, BYTES_MAX), (spare, SPARE_BYTES_MAX)] {
+                for group in groups {
+                    push_name(&mut stored, group, length_max);
+                }
             }
         }
         Self::from_stored(stored)
@@ -72,7 +80,8 @@ impl Putter {
         if descriptor.report.wants_any()
             && descriptor.reply_to_queue_manager.is_empty()
             && let Ok(name) = QueueName::new(&descriptor.reply_to_queue)
-            && let Some(Queue::Remote(_)) = objects.queue(&name)
+            && let Some(Queue::Remote(alias)) = objects.queue(&name)
+            && alias.remote_name.is_some()
         {
             flags |= USED_REPLY_ALIAS;
         }
@@ -93,6 +102,12 @@ impl Putter {
     #[must_use]
     pub fn used_reply_alias(&self) -> bool {
         self.has(USED_REPLY_ALIAS)
+    }
+
+    /// Whether it was made by [`Self::relying_on_receivers`].
+    #[must_use]
+    pub fn relies_on_receivers(&self) -> bool {
+        self.has(RELIES_ON_RECEIVERS)
     }
 
     fn has(&self, flag: u8) -> bool {
@@ -136,6 +151,24 @@ impl Putter {
         }
     }
 
+    /// As [`Self::may_reach`]. A channel's user stands for any application of its sender, so its reports do not go to a queue manager
+    /// that is closed to a group.
+    #[must_use]
+    pub fn may_deliver(
+        &self,
+        objects: &QueueManager,
+        descriptor: &MessageDescriptor,
+        name: Addressed<'_>,
+    ) -> bool {
+        let (queue, queue_manager) = name;
+        let is_closed = descriptor.message_type == MessageType::REPORT
+            && self.relies_on_receivers()
+            && queue_manager.is_some_and(|it| {
+                is_checked_there(objects, queue, it) && is_closed_to_a_group(objects, it)
+            });
+        !is_closed && self.may_reach(objects, name)
+    }
+
     /// Whether the records let this user put a message there now: by that name, or through an alias or a remote queue.
     #[must_use]
     pub fn may_reach(&self, objects: &QueueManager, (queue, queue_manager): Addressed<'_>) -> bool {
@@ -169,9 +202,25 @@ impl Putter {
     }
 }
 
+/// Whether the record that decides for some group withholds `PUT` on a queue manager.
+fn is_closed_to_a_group(objects: &QueueManager, name: &QueueManagerName) -> bool {
+    let kind = AuthorityObject::RemoteQueueManager;
+    let records = objects
+        .authorities
+        .iter()
+        .filter(|(profile, _)| profile.object() == kind);
+    let mut entities = records.flat_map(|(_, records)| records.keys());
+    entities.any(|entity| {
+        let (profiles, allowed) = entity_rights(objects, entity, kind, name.as_str());
+        matches!(entity, Entity::Group(_))
+            && !profiles.is_empty()
+            && !allowed.contains(&Authority::Put)
+    })
+}
+
 /// Returns whether there was room for the name.
-fn push_name(stored: &mut Vec<u8>, name: &str) -> bool {
-    let fits = stored.len().saturating_add(name.len()) < BYTES_MAX;
+fn push_name(stored: &mut Vec<u8>, name: &str, length_max: usize) -> bool {
+    let fits = stored.len().saturating_add(name.len()) < length_max;
     let Some(length) = u8::try_from(name.len()).ok().filter(|_| fits) else {
         return false;
     };

@@ -3,7 +3,9 @@
 
 use ferrymq_authority::{Putter, is_own_queue_name, records_decide};
 use ferrymq_objects::{DefinitionType, Queue, QueueManager, Target};
-use ferrymq_types::{InternalProperty, Properties, QueueName, ReasonCode, Timestamp};
+use ferrymq_types::{
+    InternalProperty, MessageDescriptor, Properties, QueueName, ReasonCode, Timestamp,
+};
 
 use crate::api::ObjectName;
 
@@ -161,10 +163,14 @@ pub(crate) const fn is_missing(reason: ReasonCode) -> bool {
 /// Notes that a message is on its way to `queue`, and needs its putter's authority if that is redefined.
 pub(crate) fn note_destination(properties: &mut Properties, queue: &str, since: Since) {
     if Putter::of(properties).is_some() {
-        let (time, queue) = (since.0.as_millis().to_be_bytes(), QueueName::mq_form(queue));
-        let stored = [&time[..], queue.as_bytes()].concat();
-        properties.set_internal(InternalProperty::NamedDestination, stored.into());
+        write_note(properties, queue, since);
     }
+}
+
+fn write_note(properties: &mut Properties, queue: &str, since: Since) {
+    let (time, queue) = (since.0.as_millis().to_be_bytes(), QueueName::mq_form(queue));
+    let stored = [&time[..], queue.as_bytes()].concat();
+    properties.set_internal(InternalProperty::NamedDestination, stored.into());
 }
 
 /// The time in that note. `None` if a definition or an operator chose `queue`, which needs no authority of the putter.
@@ -175,19 +181,34 @@ pub(crate) fn noted_since(properties: &Properties, queue: &QueueName) -> Option<
     (named == queue.mq_name().as_bytes()).then_some(Since(time))
 }
 
+/// Makes the delivery of a report depend on the authority of the `original`'s putter.
+pub fn note_report(original: &MessageDescriptor, report: &mut MessageDescriptor) {
+    let since = match Putter::of(&original.properties) {
+        Some(putter) if putter.used_reply_alias() => return,
+        Some(putter) if !putter.relies_on_receivers() => Since::EVER,
+        // The queue manager where it was put has checked its user then.
+        Some(_) | None => Since::exactly(original.put_time),
+    };
+    write_note(&mut report.properties, &original.reply_to_queue, since);
+}
+
 /// Whether the message's note, or else `since`, makes `name` a redefined one that is closed to its putter.
 pub(crate) fn is_closed(
     objects: &QueueManager,
-    properties: &Properties,
+    descriptor: &MessageDescriptor,
     name: &ObjectName,
     since: Option<Since>,
 ) -> bool {
-    let Some(since) = noted_since(properties, &name.queue).or(since) else {
+    let Some(since) = noted_since(&descriptor.properties, &name.queue).or(since) else {
         return false;
     };
     records_decide(objects)
-        && Putter::of(properties).is_some_and(|putter| {
+        && Putter::of(&descriptor.properties).is_some_and(|putter| {
             Meaning::of(objects, name).is_newer(since)
-                && !putter.may_reach(objects, (&name.queue, name.queue_manager.as_ref()))
+                && !putter.may_deliver(
+                    objects,
+                    descriptor,
+                    (&name.queue, name.queue_manager.as_ref()),
+                )
         })
 }

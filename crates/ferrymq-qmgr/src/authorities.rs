@@ -4,10 +4,11 @@
 mod access;
 mod allowed_opens;
 mod further_queues;
+mod putter_cache;
 mod receiver;
 mod subscription_labels;
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use ferrymq_authority::{
     Addressed, ObjectName, PUBLICATIONS, Putter, Refusal, Unenforceable, User,
@@ -29,6 +30,7 @@ pub(crate) use access::{Access, is_dead_letter_queue};
 use allowed_opens::AllowedOpens;
 use further_queues::further_queues;
 pub(crate) use further_queues::retry_destinations;
+use putter_cache::PutterCache;
 pub(crate) use receiver::ReceiverAuthority;
 use subscription_labels::check_label;
 
@@ -90,7 +92,7 @@ pub(crate) struct Asker {
     /// `None` where no caller stands behind it, as in `auth explain`.
     actor: Option<Actor>,
     allowed: AllowedOpens,
-    putter: OnceLock<Putter>,
+    putter: PutterCache,
 }
 
 /// What only administrators may do with messages where no records decide.
@@ -109,14 +111,16 @@ impl Asker {
             access,
             actor,
             allowed: AllowedOpens::default(),
-            putter: OnceLock::new(),
+            putter: PutterCache::default(),
         }
     }
 
     /// The user as its messages record it, if authority records decide.
-    pub(crate) fn putter(&self, objects: &QueueManager) -> Option<&Putter> {
-        records_decide(objects)
-            .then(|| self.putter.get_or_init(|| Putter::new(objects, &self.user)))
+    pub(crate) fn putter(&self, objects: &Arc<QueueManager>) -> Option<Putter> {
+        records_decide(objects).then(|| {
+            self.putter
+                .get(objects, || Putter::new(objects, &self.user))
+        })
     }
 
     pub(crate) fn has_role(&self) -> bool {

@@ -33,10 +33,11 @@ impl Message {
             .saturating_add(self.descriptor.properties.length())
     }
 
-    /// The same with its failure record. Memory and write sets count this, and `MAXMSGL` does not.
+    /// The same with its failure record and internal properties. Memory and write sets count this, and `MAXMSGL` does not.
     #[must_use]
     pub fn total_length(&self) -> usize {
-        self.stored_length()
+        self.data_length()
+            .saturating_add(self.descriptor.properties.stored_length())
             .saturating_add(self.descriptor.failure_length())
     }
 

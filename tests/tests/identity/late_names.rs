@@ -21,7 +21,7 @@ const VAULT: &str = "DEFINE QLOCAL(VAULT)
 
 fn started(command: &str, count: usize) -> Installation {
     let mut ours = Installation::create(command, count);
-    ours.expect_logged(&["AMQ9544W"]);
+    ours.expect_logged(&["AMQ9527W", "AMQ9544W"]);
     ours.start();
     ours.mqsc(1, VAULT);
     ours
@@ -130,17 +130,21 @@ async fn regression_a_report_does_not_enter_a_name_that_was_closed_since_the_put
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn regression_a_report_does_not_enter_a_closed_queue_through_a_later_queue_manager_alias() {
+async fn regression_a_report_does_not_enter_a_closed_queue_through_a_queue_manager_alias() {
     let ours = started("ferrymq init ours", 1);
-    let put = described(put_to("ORDERS", "report"), |d| {
-        d.report = DELIVERY_REPORT;
-        d.reply_to_queue = "VAULT".into();
-        d.reply_to_queue_manager = "FORMER".into();
-    });
-    ours.client().await.put(put).await.unwrap();
-    ours.mqsc(1, "DEFINE QREMOTE(FORMER) RQMNAME(QM1)");
-    ours.app("get ORDERS");
-    ours.wait_depth(1, DEAD, 1);
+    ours.mqsc(1, "DEFINE QREMOTE(OUT) RQMNAME(QM1)");
+    for (queue, queue_manager) in [("VAULT", "FORMER"), ("OUT", "")] {
+        let put = described(put_to("ORDERS", "report"), |d| {
+            d.report = DELIVERY_REPORT;
+            d.reply_to_queue = queue.into();
+            d.reply_to_queue_manager = queue_manager.into();
+        });
+        ours.client().await.put(put).await.unwrap();
+    }
+    let define = "DEFINE QREMOTE(FORMER) RQMNAME(QM1)\nDEFINE QALIAS(OUT) TARGET(VAULT)";
+    ours.mqsc(1, &format!("DELETE QREMOTE(OUT)\n{CLOSE}\n{define}"));
+    ours.app("get ORDERS --count 2");
+    ours.wait_depth(1, DEAD, 2);
     ours.wait_depth(1, "VAULT", 0);
 }
 
@@ -177,12 +181,50 @@ async fn regression_an_applications_subscription_does_not_follow_its_queue_into_
     ours.kill();
     ours.start();
 
-    let define = "DEFINE QALIAS(OUT) TARGET(VAULT)";
-    ours.mqsc(1, &format!("DELETE QLOCAL(OUT)\n{CLOSE}\n{define}"));
     // The publisher's authority does not count.
+    ours.mqsc(1, "DELETE QLOCAL(OUT)");
+    ours.admin("pub news early --persistent");
+    ours.mqsc(1, &format!("{CLOSE}\nDEFINE QALIAS(OUT) TARGET(VAULT)"));
     ours.admin("pub news refused --persistent");
-    ours.wait_depth(1, DEAD, 1);
+    ours.wait_depth(1, DEAD, 2);
+    assert_retry_is_refused(&ours);
     ours.mqsc(1, GRANT);
     ours.admin("pub news allowed --persistent");
     assert_eq!(ours.admin("get VAULT"), "allowed");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn regression_a_report_for_another_queue_managers_application_does_not_reach_a_later_partner()
+{
+    /// `MQRO_EXCEPTION_WITH_FULL_DATA`.
+    const EXCEPTION_REPORT: u32 = 0x0700_0000;
+    let ours = started("ferrymq init ours", 2);
+    ours.mqsc(1, "STOP CHANNEL(QM1.TO.QM2)");
+    let client = ours.client().await;
+    for (queue, report) in [("ORDERS", DELIVERY_REPORT), ("MISSING", EXCEPTION_REPORT)] {
+        for partner in ["BANK", "OPEN"] {
+            let mut put = described(put_to(queue, "report"), |d| {
+                d.report = report;
+                d.reply_to_queue = "PAYMENTS".into();
+                d.reply_to_queue_manager = partner.into();
+            });
+            put.object_queue_manager = "QM2".into();
+            client.put(put).await.unwrap();
+        }
+    }
+    ours.mqsc(
+        2,
+        "SET AUTHREC PROFILE(BANK) OBJTYPE(RQMNAME) GROUP('Applications') AUTHADD(NONE)
+         SET AUTHREC PROFILE('**') OBJTYPE(RQMNAME) PRINCIPAL('ferrymq-mca') AUTHADD(PUT,SETALL)
+         DEFINE QLOCAL(BANK) USAGE(XMITQ)
+         DEFINE QLOCAL(OPEN) USAGE(XMITQ)",
+    );
+    ours.mqsc(1, "START CHANNEL(QM1.TO.QM2)");
+    ours.app("get ORDERS --count 2 --wait 60s -m QM2");
+    ours.wait_depth(2, "OPEN", 2);
+    // The two messages for the missing queue, and the two reports for the bank.
+    ours.wait_depth(2, DEAD, 4);
+    let retried = ours.run_as("admin", &["dlq", "retry", DEAD, "--all", "-m", "QM2"]);
+    assert_has(&text(&retried.stdout), "Moved 0 of 4");
+    ours.wait_depth(2, "BANK", 0);
 }

@@ -99,6 +99,9 @@ fn a_message_keeps_the_groups_that_count_and_no_name_passes_for_another() {
     bench.record("QUEUE PAY GROUP(Payments) PUT");
     bench.record("QUEUE PAY PRINCIPAL(app) PUT");
     let many = Vec::from_iter((0..200).map(|n| format!("Directory-group-{n}"))).join(",");
+    for n in 0..100 {
+        bench.record(&format!("QUEUE OTHER GROUP(Directory-group-{n}) PUT"));
+    }
     let long = "x".repeat(300);
     let users = [
         ("admin".to_owned(), true),
@@ -117,7 +120,7 @@ fn a_message_keeps_the_groups_that_count_and_no_name_passes_for_another() {
     for (text, may_put) in users {
         let mut properties = Properties::NONE;
         Putter::new(bench.objects(), &user(&text)).record_in(&mut properties);
-        assert!(properties.internal(InternalProperty::Putter).unwrap().len() <= 256);
+        assert!(properties.internal(InternalProperty::Putter).unwrap().len() <= 4096);
         let name = (&QueueName::new("PAY").unwrap(), None);
         let putter = Putter::of(&properties).unwrap();
         assert_eq!(putter.may_reach(bench.objects(), name), may_put, "{text}");

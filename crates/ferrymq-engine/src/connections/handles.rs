@@ -153,17 +153,17 @@ impl Connections {
         Ok(open.name.clone())
     }
 
-    /// When `object` was opened, if it is a handle that is not tied to a local queue. Each put resolves its name again.
-    pub(crate) fn opened_elsewhere(
+    /// When `object` was opened, if it is a handle, and the local queue to which its name led then.
+    pub(crate) fn opened(
         &self,
         connection: ConnectionId,
         object: &Object,
-    ) -> Option<Timestamp> {
+    ) -> Option<(Timestamp, Option<ObjectId>)> {
         let Object::Handle(handle) = object else {
             return None;
         };
         let open = self.handles.get(&(connection, *handle))?;
-        open.queue.is_none().then_some(open.opened)
+        Some((open.opened, open.queue))
     }
 
     /// What is asked for its attributes through a handle.

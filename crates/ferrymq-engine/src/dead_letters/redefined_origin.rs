@@ -27,7 +27,11 @@ pub(super) fn leads_to_closed_object(
         return false;
     };
     if let Some(putter) = putter {
-        return !putter.may_reach(objects, (&name.queue, name.queue_manager.as_ref()));
+        return !putter.may_deliver(
+            objects,
+            descriptor,
+            (&name.queue, name.queue_manager.as_ref()),
+        );
     }
     // Only the user's name is known. One that fills the field may be the beginning of another user's.
     let sender = user(descriptor.user_identifier.trim_end());

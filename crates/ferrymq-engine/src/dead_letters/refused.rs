@@ -2,7 +2,7 @@
 //! the check of the original put applies, unless the name has been redefined.
 
 use ferrymq_authority::{
-    User, check, is_checked_there, is_topic_admitted, needs_of_receiver, records_decide,
+    Putter, User, check, is_checked_there, is_topic_admitted, needs_of_receiver, records_decide,
     topic_objects, topic_of_alias,
 };
 use ferrymq_objects::{PutAuthority, QueueManager};
@@ -176,10 +176,12 @@ pub(super) fn may_put(
     }
     let receiver = (objects.channels.get(&refusal.channel)).and_then(|it| it.receiving());
     let channel = receiver.as_deref();
-    // An automatic channel relies on the check of the sending member.
-    if channel.is_some_and(|it| it.base.is_automatic())
-        && (leads_to_unchecked_topic(objects, descriptor, origin)
-            || leads_to_closed_object(objects, descriptor, origin))
+    // An automatic channel relies on the check of the sending member, and so does a report to another queue manager.
+    let is_automatic = channel.is_some_and(|it| it.base.is_automatic());
+    let is_report = descriptor.message_type == MessageType::REPORT
+        && Putter::of(&descriptor.properties).is_some_and(|it| it.relies_on_receivers());
+    if is_automatic && leads_to_unchecked_topic(objects, descriptor, origin)
+        || (is_automatic || is_report) && leads_to_closed_object(objects, descriptor, origin)
     {
         return Some(false);
     }

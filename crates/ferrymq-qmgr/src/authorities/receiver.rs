@@ -1,5 +1,7 @@
 //! The authority of a receiving channel.
 
+use std::sync::Arc;
+
 use ferrymq_authority::{
     Putter, Refusal, User, admit_topics, is_checked_there, needs_of_receiver, opened,
     records_decide,
@@ -138,10 +140,16 @@ impl ReceiverAuthority {
         admit_topics(&mut put.descriptor.properties, &topics).unwrap_or_default();
     }
 
-    fn record_putter(&self, objects: &QueueManager, descriptor: &mut MessageDescriptor) {
-        let properties = &mut descriptor.properties;
-        properties.take_internal(InternalProperty::Putter);
-        properties.take_internal(InternalProperty::NamedDestination);
+    fn record_putter(&self, objects: &Arc<QueueManager>, descriptor: &mut MessageDescriptor) {
+        // The channel's own report keeps its note.
+        if descriptor.hops() > 0 {
+            descriptor
+                .properties
+                .take_internal(InternalProperty::NamedDestination);
+        }
+        descriptor
+            .properties
+            .take_internal(InternalProperty::Putter);
         if !records_decide(objects) {
             return;
         }
@@ -152,13 +160,12 @@ impl ReceiverAuthority {
                 Putter::relying_on_receivers(objects, user)
             }
         };
-        if self.by_context && self.user().administrator {
-            let user = super::user_named(descriptor.user_identifier.trim_end());
-            putter(&user).record_put(objects, descriptor);
+        let putter = if self.by_context && self.user().administrator {
+            putter(&super::user_named(descriptor.user_identifier.trim_end()))
         } else {
-            let own = self.channel.putter.get_or_init(|| putter(self.user()));
-            own.record_put(objects, descriptor);
-        }
+            self.channel.putter.get(objects, || putter(self.user()))
+        };
+        putter.record_put(objects, descriptor);
     }
 
     /// A retry puts with the queue manager's authority, so the channel must be allowed to put to the origin that a record names.

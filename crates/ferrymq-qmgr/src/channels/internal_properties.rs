@@ -5,7 +5,7 @@ use ferrymq_proto::v1;
 use ferrymq_types::{InternalProperty, MessageDescriptor, Placement};
 
 /// They count towards no other limit. The engine writes up to this many bytes for each.
-const BYTES_MAX: usize = 256;
+const BYTES_MAX: usize = 4096;
 
 /// Those that travel, in their order on the wire.
 const KEYS: [InternalProperty; 3] = [

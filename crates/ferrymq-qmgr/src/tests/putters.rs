@@ -24,6 +24,7 @@ async fn a_receiver_replaces_the_putter_that_its_sender_states() {
         let authority = ReceiverAuthority::new(&channel, user.clone()).of_partner(true);
 
         let mut sent = put("Q", "x").put;
+        sent.descriptor.add_hop();
         let administrator = User {
             administrator: true,
             ..User::default()

@@ -1,4 +1,4 @@
-//! The queue manager's own data on a message. Applications can neither see nor set it, and it counts towards no limit.
+//! The queue manager's own data on a message. Applications can neither see nor set it, and it counts towards no limit of a message.
 
 use std::sync::Arc;
 
@@ -59,6 +59,13 @@ impl Properties {
     pub fn iter_internal(&self) -> impl Iterator<Item = (InternalProperty, &Bytes)> {
         let all = self.0.iter().flat_map(|list| &list.internal);
         all.map(|(key, value)| (*key, value))
+    }
+
+    /// [`Self::length`] with the values of the internal properties, for memory and write sets.
+    #[must_use]
+    pub fn stored_length(&self) -> usize {
+        let internal = self.iter_internal().map(|(_, value)| value.len());
+        internal.fold(self.length(), usize::saturating_add)
     }
 
     /// Adds or replaces an internal property.

@@ -77,7 +77,7 @@ impl PlanningHandler<'_> {
         if found.path.iter().any(|q| q.base().put == Enabled::No) {
             return None;
         }
-        if is_closed(&qmgr, &properties, &name, None) {
+        if is_closed(&qmgr, &row.descriptor, &name, None) {
             return None;
         }
         properties.clear_transit();

@@ -340,7 +340,7 @@ impl CopyHandler<'_> {
     pub(super) fn address(
         &mut self,
         step: &mut Step<'_>,
-        message: Message,
+        mut message: Message,
         name: &ObjectName,
         subscription: Option<&Subscription>,
         may_dead_letter: bool,
@@ -366,6 +366,10 @@ impl CopyHandler<'_> {
         };
         if !may_dead_letter {
             return Err(refusal);
+        }
+        if let Some(subscriber) = subscription.and_then(|it| it.putter.as_ref()) {
+            // Its retry needs the authority of whoever chose the destination.
+            subscriber.record_in(&mut message.descriptor.properties);
         }
         let dead = self.dead_copy(step, message, name, refusal);
         let (queue, message) = dead.map_err(|_| refusal)?;

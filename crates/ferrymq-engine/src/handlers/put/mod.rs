@@ -127,21 +127,20 @@ impl PutHandler<'_> {
             wish.place = None;
             route = routing_handler!(self).route(&qmgr, &name, &wish);
         }
-        let opened = self.connections.opened_elsewhere(connection, &put.object);
-        let is_closed = || {
-            is_closed(
-                &qmgr,
-                &put.descriptor.properties,
-                &name,
-                opened.map(Since::exactly),
-            )
-        };
+        // Each put through a handle resolves its name again.
+        let opened = self.connections.opened(connection, &put.object);
+        let is_as_opened = |queue| route.as_ref().is_ok_and(|it| it.local_id() == Some(queue));
+        let since = opened
+            .filter(|(_, queue)| !queue.is_some_and(is_as_opened))
+            .map(|(time, _)| Since::exactly(time));
+        let is_closed = || is_closed(&qmgr, &put.descriptor, &name, since);
         let mut route = match unless_closed(route, &name, is_closed) {
             Ok(route) => route,
             Err(why) => return self.discard_if_late(step, connection, &put, why),
         };
         // Another member's message has a note of its own, if it needs one.
-        let since = (!wish.is_accepted).then(|| Since::around(opened.unwrap_or(step.now)));
+        let since =
+            (!wish.is_accepted).then(|| Since::around(opened.map_or(step.now, |(time, _)| time)));
         let since = route.since(&qmgr, &put.descriptor, &name, since);
         let pin = Pin::of(self.connections, connection, &put, &name);
         drop(name);

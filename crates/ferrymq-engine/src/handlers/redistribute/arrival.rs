@@ -111,7 +111,7 @@ impl RedistributeHandler<'_> {
         let is_move = name.queue_manager.as_ref() == Some(&qmgr.attributes.name)
             && qmgr.clusters.members.iter().any(is_uniform)
             && qmgr.clusters.ways.contains_key(&receiver.row.sender_name)
-            && !is_closed(qmgr, &put.descriptor.properties, name, None);
+            && !is_closed(qmgr, &put.descriptor, name, None);
         let queue = self.catalog.local(&name.queue).ok().filter(|_| is_move)?;
         Some((put.syncpoint?, queue))
     }

@@ -2,7 +2,9 @@
 
 use ferrymq_authority::{admit_topics, topic_of_alias};
 use ferrymq_objects::{Enabled, LocalQueue, Queue, QueueManager};
-use ferrymq_types::{MessageDescriptor, Properties, QueueManagerName, QueueName, ReasonCode};
+use ferrymq_types::{
+    MessageDescriptor, ObjectId, Properties, QueueManagerName, QueueName, ReasonCode,
+};
 
 use super::{Route, RoutingHandler};
 use crate::api::{Failure, ObjectName};
@@ -37,6 +39,11 @@ pub(crate) fn unless_closed<'a>(
 }
 
 impl<'a> Route<'a> {
+    /// Its queue, unless it leads to another queue manager.
+    pub(crate) fn local_id(&self) -> Option<ObjectId> {
+        self.remote.is_none().then_some(self.queue.base.id)
+    }
+
     /// The time for [`Self::note_destination`]: that of the message's note, or else `since`. `None` if it needs no note.
     pub(crate) fn since(
         &self,

@@ -18,7 +18,7 @@ use crate::bodies::memory_bytes;
 use crate::dead_letters::record_long_destination;
 use crate::entry::ROW_BYTES;
 use crate::journal::{Detail, Note, account_name};
-use crate::redefinitions::{Since, is_closed, note_destination};
+use crate::redefinitions::{is_closed, note_report};
 use crate::routes::Wish;
 
 /// Bytes of application data in a report `WITH_DATA`.
@@ -85,12 +85,8 @@ pub fn report_about(
     };
     descriptor.properties.remove_destination();
     descriptor.properties.clear_transit();
-    if Putter::of(&from.properties).is_some_and(|it| !it.used_reply_alias()) {
-        note_destination(
-            &mut descriptor.properties,
-            &from.reply_to_queue,
-            Since::EVER,
-        );
+    if Putter::of(&from.properties).is_some() {
+        note_report(from, &mut descriptor);
     }
     if !header.is_empty() || !body.is_empty() {
         descriptor.format.clone_from(&described.format);
@@ -179,7 +175,7 @@ impl RoutingHandler<'_> {
             return None;
         }
         let length = original.data_length() as u64;
-        let properties = original.descriptor.properties.length() as u64;
+        let properties = original.descriptor.properties.stored_length() as u64;
         let both = report_bytes_max(requested, length)
             .saturating_add(properties)
             .saturating_add(beside);
@@ -250,7 +246,7 @@ impl RoutingHandler<'_> {
         let name = ObjectName::parse(queue, queue_manager)?;
         let qmgr = Arc::clone(self.catalog.qmgr());
         let route = self.route(&qmgr, &name, &Wish::default());
-        let is_closed = || is_closed(&qmgr, &message.descriptor.properties, &name, None);
+        let is_closed = || is_closed(&qmgr, &message.descriptor, &name, None);
         let route = unless_closed(route, &name, is_closed).map_err(|failure| failure.reason)?;
         let since = route.since(&qmgr, &message.descriptor, &name, None);
         let checked = self.check_put(step, Put::passing_on(message, name), &route);

@@ -14,8 +14,9 @@ use super::moves::request;
 use super::stored_fields::{bind_as, guarded};
 use super::subscribers::{TOPIC, failed, subscribe};
 use super::*;
+use crate::tests::handles::opened;
 use crate::tests::harness::{alias, channel_name, local, remote};
-use crate::{Context, DeadLetterRequest, MoveTo};
+use crate::{Context, DeadLetterRequest, MoveTo, Object};
 
 /// What a descriptor holds of the user `payments-service`.
 const CUT_NAME: &str = "payments-ser";
@@ -256,6 +257,32 @@ fn regression_the_time_in_an_applications_own_header_does_not_spare_its_retry() 
         define_out(w, w.now.saturating_add(SECOND), granted);
         let retried = operate(w, request("DLQ", MoveTo::Origin), 1, None);
         assert_eq!(retried == 1, granted == "OUT");
+    }
+}
+
+#[test]
+fn regression_a_handle_follows_its_alias_to_another_queue_only_with_authority() {
+    for (is_replaced, granted) in [(false, "OTHER"), (true, "OTHER"), (true, "VIA")] {
+        let w = &mut guarded(13);
+        define_out(w, Timestamp::ZERO, granted);
+        let output = OpenOptions {
+            output: true,
+            ..OpenOptions::default()
+        };
+        let mut message = put("VIA", "x");
+        message.object = Object::Handle(opened(w, C1, "VIA", output));
+        putter(w).record_in(&mut message.descriptor.properties);
+        let mut replaced = alias(901, "VIA", if is_replaced { "A" } else { "OUT" });
+        replaced.base.altered = w.now.saturating_add(SECOND);
+        w.alter(|qmgr| {
+            drop(
+                qmgr.queues
+                    .insert(queue_name("VIA"), Queue::Alias(replaced)),
+            )
+        });
+        let result = w.answer(C1, Request::Put(Box::new(message))).1;
+        let expected = (is_replaced && granted == "OTHER").then_some(ReasonCode::NOT_AUTHORIZED);
+        assert_eq!(result.err().map(|it| it.reason), expected);
     }
 }
 
