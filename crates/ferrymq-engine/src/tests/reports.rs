@@ -8,7 +8,7 @@ use ferrymq_types::{
 };
 
 use super::harness::{C1, C2, World, get, named, put, put_np, unit};
-use crate::{Event, Get, Put, Request, Settlement};
+use crate::{Event, Get, Input, Put, Request, Settlement};
 
 const COA: u32 = 0x100;
 const COD: u32 = 0x800;
@@ -349,4 +349,29 @@ fn report_expiration_of_a_message_on_its_way_has_the_applications_data() {
     let r = report(&mut w);
     assert_eq!((&r.body[..], r.header.len()), (&b"x"[..], 0));
     assert_eq!(r.descriptor.format, "MQSTR");
+}
+
+#[test]
+fn regression_a_full_disk_cuts_the_data_of_a_report_and_does_not_discard_it() {
+    for (kind, reply_to) in [COD, EXPIRATION]
+        .into_iter()
+        .flat_map(|it| [(it, "B"), (it, "MISSING")])
+    {
+        let mut w = World::new();
+        let mut p = asking(kind * WITH_FULL_DATA, &"x".repeat(200));
+        p.descriptor.reply_to_queue = reply_to.into();
+        p.descriptor.expires_at = w.until(Duration::from_secs(1));
+        w.put(p);
+        w.input(Input::SpaceChanged {
+            puts_allowed: false,
+        });
+        if kind == COD {
+            w.get(get("A"));
+        }
+        w.pass(Duration::from_secs(2));
+        w.crash();
+        let found = w.browse(if reply_to == "B" { "B" } else { "DLQ" });
+        let lengths = Vec::from_iter(found.iter().map(|it| it.message.body.len()));
+        assert_eq!(lengths, [100], "{kind} {reply_to}");
+    }
 }

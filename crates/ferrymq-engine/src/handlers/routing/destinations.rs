@@ -84,15 +84,23 @@ impl RoutingHandler<'_> {
         &mut self,
         step: &Step<'_>,
         from: ObjectId,
+        message: Message,
+    ) -> Result<(LocalQueue, Message), ReasonCode> {
+        if message.descriptor.persistence == Persistence::Persistent && !self.catalog.puts_allowed()
+        {
+            return Err(ReasonCode::STORAGE_MEDIUM_FULL);
+        }
+        self.address_dead_letter_in_reserve(step, from, message)
+    }
+
+    /// The same for a report, which a full disk does not refuse.
+    pub(super) fn address_dead_letter_in_reserve(
+        &mut self,
+        step: &Step<'_>,
+        from: ObjectId,
         mut message: Message,
     ) -> Result<(LocalQueue, Message), ReasonCode> {
         let persistence = message.descriptor.persistence;
-        match persistence {
-            Persistence::Persistent if !self.catalog.puts_allowed() => {
-                return Err(ReasonCode::STORAGE_MEDIUM_FULL);
-            }
-            Persistence::Persistent | Persistence::NonPersistent => {}
-        }
         let length = message.data_length() as u64;
         let way = self.way_to_dead_letters(from, &message.descriptor, length)?;
         let record = message.descriptor.failure.as_ref();

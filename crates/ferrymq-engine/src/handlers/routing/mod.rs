@@ -68,6 +68,8 @@ pub(crate) struct Route<'a> {
     cap_expiry: Option<Duration>,
     /// As [`Wish::is_accepted`].
     is_accepted: bool,
+    /// It is a report's, which a full disk does not refuse.
+    is_of_report: bool,
 }
 
 impl<'a> Route<'a> {
@@ -90,6 +92,7 @@ impl<'a> Route<'a> {
             default_persistence: queue.base.default_persistence,
             cap_expiry: queue.base.cap_expiry,
             is_accepted: wish.is_accepted,
+            is_of_report: false,
         })
     }
 
@@ -163,6 +166,7 @@ impl RoutingHandler<'_> {
         Ok(Route {
             cap_expiry: caps.min(),
             is_accepted: wish.is_accepted,
+            is_of_report: false,
             default_priority: first.default_priority,
             default_persistence: first.default_persistence,
             is_fixed,
@@ -235,7 +239,7 @@ impl RoutingHandler<'_> {
                 descriptor.persistence = Persistence::NonPersistent;
                 is_demoted = true;
             }
-            Persistence::Persistent if !self.catalog.puts_allowed() => {
+            Persistence::Persistent if !self.catalog.puts_allowed() && !route.is_of_report => {
                 return Err(ReasonCode::STORAGE_MEDIUM_FULL.into());
             }
             Persistence::Persistent | Persistence::NonPersistent => {}

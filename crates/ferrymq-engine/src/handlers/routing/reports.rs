@@ -8,8 +8,8 @@ use bytes::{Bytes, BytesMut};
 use ferrymq_authority::Putter;
 use ferrymq_types::{
     AccountReason, ApplicationType, CorrelationId, DeadLetterHeader, Message, MessageDescriptor,
-    MessageId, MessageType, ObjectId, ReasonCode, ReportOptions, RequestedReport, Timestamp,
-    TransmissionHeader,
+    MessageId, MessageType, ObjectId, Persistence, ReasonCode, ReportOptions, RequestedReport,
+    Timestamp, TransmissionHeader,
 };
 
 use super::{Checked, RoutingHandler, unless_closed};
@@ -181,6 +181,12 @@ impl RoutingHandler<'_> {
             .saturating_add(beside);
         let requested = if both > self.catalog.limits().write_set_bytes_max {
             RequestedReport::WithoutData
+        } else if requested == RequestedReport::WithFullData
+            && original.descriptor.persistence == Persistence::Persistent
+            && !self.catalog.puts_allowed()
+        {
+            // Gets go on while the disk is full, and must free more than their reports take.
+            RequestedReport::WithData
         } else {
             requested
         };
@@ -215,10 +221,10 @@ impl RoutingHandler<'_> {
             body: message.body,
         };
         let durable = match dead.descriptor.persistence {
-            ferrymq_types::Persistence::Persistent => true,
-            ferrymq_types::Persistence::NonPersistent => false,
+            Persistence::Persistent => true,
+            Persistence::NonPersistent => false,
         };
-        match self.address_dead_letter(step, ObjectId::ZERO, dead) {
+        match self.address_dead_letter_in_reserve(step, ObjectId::ZERO, dead) {
             Ok((target, dead)) => Some(Report::To {
                 queue: target.base.id,
                 message: Box::new(dead),
@@ -247,7 +253,8 @@ impl RoutingHandler<'_> {
         let qmgr = Arc::clone(self.catalog.qmgr());
         let route = self.route(&qmgr, &name, &Wish::default());
         let is_closed = || is_closed(&qmgr, &message.descriptor, &name, None);
-        let route = unless_closed(route, &name, is_closed).map_err(|failure| failure.reason)?;
+        let mut route = unless_closed(route, &name, is_closed).map_err(|failure| failure.reason)?;
+        route.is_of_report = true;
         let since = route.since(&qmgr, &message.descriptor, &name, None);
         let checked = self.check_put(step, Put::passing_on(message, name), &route);
         let Checked {
