@@ -22,6 +22,7 @@ const ADMINISTRATOR: u8 = 1;
 const RELIES_ON_RECEIVERS: u8 = 2;
 const WROTE_HEADER: u8 = 4;
 const USED_REPLY_ALIAS: u8 = 8;
+const RETURNING: u8 = 16;
 
 /// The key of that form, in hexadecimal, among the attributes of an application's subscription.
 const ATTRIBUTE: &str = "ferrymq.user";
@@ -85,11 +86,25 @@ impl Putter {
         {
             flags |= USED_REPLY_ALIAS;
         }
-        match self.stored().split_first().filter(|_| flags != 0) {
-            Some((own, names)) => Self::from_stored([&[own | flags], names].concat())
-                .record_in(&mut descriptor.properties),
-            None => self.record_in(&mut descriptor.properties),
+        if flags == 0 {
+            self.record_in(&mut descriptor.properties);
+        } else {
+            self.with(flags).record_in(&mut descriptor.properties);
         }
+    }
+
+    /// The same user for a report to the queue manager where its message was put.
+    #[must_use]
+    pub fn returning(&self) -> Self {
+        self.with(RETURNING)
+    }
+
+    fn with(&self, flags: u8) -> Self {
+        let mut stored = self.stored().to_vec();
+        if let Some(own) = stored.first_mut() {
+            *own |= flags;
+        }
+        Self::from_stored(stored)
     }
 
     /// Whether the message came with a dead-letter header. Its time and reason are then the putter's claim.
@@ -151,8 +166,8 @@ impl Putter {
         }
     }
 
-    /// As [`Self::may_reach`]. A channel's user stands for any application of its sender, so its reports do not go to a queue manager
-    /// that is closed to a group.
+    /// As [`Self::may_reach`]. A channel's user stands for any application of its sender, so its reports go to a queue manager
+    /// that is closed to a group only if the message came from there.
     #[must_use]
     pub fn may_deliver(
         &self,
@@ -163,6 +178,7 @@ impl Putter {
         let (queue, queue_manager) = name;
         let is_closed = descriptor.message_type == MessageType::REPORT
             && self.relies_on_receivers()
+            && !self.has(RETURNING)
             && queue_manager.is_some_and(|it| {
                 is_checked_there(objects, queue, it) && is_closed_to_a_group(objects, it)
             });
@@ -202,7 +218,7 @@ impl Putter {
     }
 }
 
-/// Whether the record that decides for some group withholds `PUT` on a queue manager.
+/// Whether a group that has records for queue managers may not put to this one.
 fn is_closed_to_a_group(objects: &QueueManager, name: &QueueManagerName) -> bool {
     let kind = AuthorityObject::RemoteQueueManager;
     let records = objects
@@ -211,10 +227,8 @@ fn is_closed_to_a_group(objects: &QueueManager, name: &QueueManagerName) -> bool
         .filter(|(profile, _)| profile.object() == kind);
     let mut entities = records.flat_map(|(_, records)| records.keys());
     entities.any(|entity| {
-        let (profiles, allowed) = entity_rights(objects, entity, kind, name.as_str());
-        matches!(entity, Entity::Group(_))
-            && !profiles.is_empty()
-            && !allowed.contains(&Authority::Put)
+        let (_, allowed) = entity_rights(objects, entity, kind, name.as_str());
+        matches!(entity, Entity::Group(_)) && !allowed.contains(&Authority::Put)
     })
 }
 

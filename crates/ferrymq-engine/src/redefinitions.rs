@@ -183,9 +183,16 @@ pub(crate) fn noted_since(properties: &Properties, queue: &QueueName) -> Option<
 
 /// Makes the delivery of a report depend on the authority of the `original`'s putter.
 pub fn note_report(original: &MessageDescriptor, report: &mut MessageDescriptor) {
+    let origin = original.put_queue_manager.as_ref();
+    let is_returning = origin.is_some_and(|it| it.as_str() == original.reply_to_queue_manager);
     let since = match Putter::of(&original.properties) {
         Some(putter) if putter.used_reply_alias() => return,
         Some(putter) if !putter.relies_on_receivers() => Since::EVER,
+        Some(putter) if is_returning => {
+            putter.returning().record_in(&mut report.properties);
+            Since::exactly(original.put_time)
+        }
+        None if is_returning => return,
         // The queue manager where it was put has checked its user then.
         Some(_) | None => Since::exactly(original.put_time),
     };

@@ -153,14 +153,20 @@ impl Installation {
 
     /// An application's connection to the first node.
     pub(super) async fn client(&self) -> Client {
+        self.client_as("app").await
+    }
+
+    /// The same with the certificate `app` or `admin`.
+    pub(super) async fn client_as(&self, user: &str) -> Client {
+        let file = |kind| self.path(&format!("certs/{user}.{kind}"));
         let options = ConnectOptions {
             tls: Some(ClientFiles {
-                certificate_and_key: Some((self.path("certs/app.crt"), self.path("certs/app.key"))),
+                certificate_and_key: Some((file("crt"), file("key"))),
                 authorities: self.path("certs/ca.crt"),
                 revocation_lists: Vec::new(),
                 revocation: RevocationPolicy::default(),
             }),
-            channel: Some(ChannelName::new("APP.SVRCONN").unwrap()),
+            channel: Some(ChannelName::new(&format!("{}.SVRCONN", user.to_uppercase())).unwrap()),
             timeout: Some(4 * PATIENCE),
             ..ConnectOptions::new(format!("https://{}", self.address(1)).parse().unwrap())
         };

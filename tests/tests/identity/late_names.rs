@@ -228,3 +228,27 @@ async fn regression_a_report_for_another_queue_managers_application_does_not_rea
     assert_has(&text(&retried.stdout), "Moved 0 of 4");
     ours.wait_depth(2, "BANK", 0);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn regression_the_report_of_a_retried_copy_has_the_publishers_authority() {
+    let ours = started("ferrymq init ours", 1);
+    ours.mqsc(
+        1,
+        "DEFINE QLOCAL(OUT) PUT(DISABLED)
+         DEFINE TOPIC(NEWS) TOPICSTR('news')
+         DEFINE QALIAS(NEWS) TARGTYPE(TOPIC) TARGET(NEWS)",
+    );
+    let session = ours.client().await.session().await.unwrap();
+    let mut call = subscribe_to("mine", "news");
+    call.queue = "OUT".into();
+    let _subscription = session.subscribe(call).await.unwrap();
+    let put = described(put_to("NEWS", "report"), |d| {
+        d.report = DELIVERY_REPORT;
+        d.reply_to_queue = "VAULT".into();
+    });
+    ours.client_as("admin").await.put(put).await.unwrap();
+    ours.mqsc(1, "ALTER QLOCAL(OUT) PUT(ENABLED)");
+    ours.admin(&format!("dlq retry {DEAD} --all"));
+    ours.app("get OUT");
+    ours.wait_depth(1, "VAULT", 1);
+}

@@ -176,9 +176,10 @@ pub(super) fn may_put(
     }
     let receiver = (objects.channels.get(&refusal.channel)).and_then(|it| it.receiving());
     let channel = receiver.as_deref();
-    // An automatic channel relies on the check of the sending member, and so does a report to another queue manager.
+    // An automatic channel relies on the check of the sending member, and so does a channel's own report.
     let is_automatic = channel.is_some_and(|it| it.base.is_automatic());
     let is_report = descriptor.message_type == MessageType::REPORT
+        && descriptor.put_application_name == refusal.channel.as_str()
         && Putter::of(&descriptor.properties).is_some_and(|it| it.relies_on_receivers());
     if is_automatic && leads_to_unchecked_topic(objects, descriptor, origin)
         || (is_automatic || is_report) && leads_to_closed_object(objects, descriptor, origin)
