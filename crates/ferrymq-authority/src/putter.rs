@@ -24,6 +24,9 @@ const WROTE_HEADER: u8 = 4;
 const USED_REPLY_ALIAS: u8 = 8;
 const RETURNING: u8 = 16;
 
+/// Begins a pair instead: the length of a subscriber's form in two bytes, that form, and the publisher's.
+const PAIR: u8 = 0x80;
+
 /// The key of that form, in hexadecimal, among the attributes of an application's subscription.
 const ATTRIBUTE: &str = "ferrymq.user";
 
@@ -130,7 +133,46 @@ impl Putter {
     }
 
     fn stored(&self) -> &[u8] {
-        self.0.internal(KEY).map_or(&[], |it| it)
+        self.parts().0
+    }
+
+    /// Its own form, and the publisher's if it is a pair.
+    fn parts(&self) -> (&[u8], Option<&[u8]>) {
+        match self.0.internal(KEY).map_or(&[][..], |it| it) {
+            [PAIR, high, low, both @ ..] => {
+                let length = u16::from_be_bytes([*high, *low]);
+                let (own, publisher) = both.split_at_checked(length.into()).unwrap_or_default();
+                (own, Some(publisher))
+            }
+            own => (own, None),
+        }
+    }
+
+    /// Makes this user, who chose the destination of a publication's copy, its putter. Its reports keep the publisher's authority.
+    pub fn record_as_subscriber(&self, properties: &mut Properties) {
+        // The reports of a message without a putter are not checked.
+        let publisher = Self::of(properties).map_or_else(
+            || vec![ADMINISTRATOR],
+            |it| it.for_reports().stored().to_vec(),
+        );
+        let length = u16::try_from(self.stored().len()).unwrap_or(u16::MAX);
+        let pair = [
+            &[PAIR],
+            &length.to_be_bytes()[..],
+            self.stored(),
+            &publisher,
+        ]
+        .concat();
+        Self::from_stored(pair).record_in(properties);
+    }
+
+    /// The user who chose where the reports go.
+    #[must_use]
+    pub fn for_reports(self) -> Self {
+        self.parts()
+            .1
+            .map(<[u8]>::to_vec)
+            .map_or(self, Self::from_stored)
     }
 
     fn from_stored(stored: Vec<u8>) -> Self {

@@ -185,7 +185,11 @@ pub(crate) fn noted_since(properties: &Properties, queue: &QueueName) -> Option<
 pub fn note_report(original: &MessageDescriptor, report: &mut MessageDescriptor) {
     let origin = original.put_queue_manager.as_ref();
     let is_returning = origin.is_some_and(|it| it.as_str() == original.reply_to_queue_manager);
-    let since = match Putter::of(&original.properties) {
+    let putter = Putter::of(&original.properties).map(Putter::for_reports);
+    if let Some(putter) = &putter {
+        putter.record_in(&mut report.properties);
+    }
+    let since = match putter {
         Some(putter) if putter.used_reply_alias() => return,
         Some(putter) if !putter.relies_on_receivers() => Since::EVER,
         Some(putter) if is_returning => {

@@ -183,7 +183,12 @@ async fn regression_an_applications_subscription_does_not_follow_its_queue_into_
 
     // The publisher's authority does not count.
     ours.mqsc(1, "DELETE QLOCAL(OUT)");
-    ours.admin("pub news early --persistent");
+    let mut early = described(put_to("", "early"), |d| {
+        d.report = DELIVERY_REPORT;
+        d.reply_to_queue = "ORDERS".into();
+    });
+    early.topic_string = "news".into();
+    ours.client_as("admin").await.put(early).await.unwrap();
     ours.mqsc(1, &format!("{CLOSE}\nDEFINE QALIAS(OUT) TARGET(VAULT)"));
     ours.admin("pub news refused --persistent");
     ours.wait_depth(1, DEAD, 2);

@@ -4,8 +4,8 @@ use bytes::Bytes;
 use ferrymq_proto::v1;
 use ferrymq_types::{InternalProperty, MessageDescriptor, Placement};
 
-/// They count towards no other limit. The engine writes up to this many bytes for each.
-const BYTES_MAX: usize = 4096;
+/// They count towards no other limit. The longest, a subscriber with a publisher, takes a little over 8 KiB.
+const BYTES_MAX: usize = 9 * 1024;
 
 /// Those that travel, in their order on the wire.
 const KEYS: [InternalProperty; 3] = [

@@ -367,11 +367,8 @@ impl CopyHandler<'_> {
         if !may_dead_letter {
             return Err(refusal);
         }
-        // Its retry needs the authority of whoever chose the destination, but reports need the publisher's.
-        if let Some(subscriber) = subscription.and_then(|it| it.putter.as_ref())
-            && !message.descriptor.report.wants_any()
-        {
-            subscriber.record_in(&mut message.descriptor.properties);
+        if let Some(subscriber) = subscription.and_then(|it| it.putter.as_ref()) {
+            subscriber.record_as_subscriber(&mut message.descriptor.properties);
         }
         let dead = self.dead_copy(step, message, name, refusal);
         let (queue, message) = dead.map_err(|_| refusal)?;

@@ -185,7 +185,7 @@ impl RoutingHandler<'_> {
             && original.descriptor.persistence == Persistence::Persistent
             && !self.catalog.puts_allowed()
         {
-            // Gets go on while the disk is full, and must free more than their reports take.
+            // Gets go on while the disk is full, and their reports use its reserve.
             RequestedReport::WithData
         } else {
             requested
