@@ -141,8 +141,8 @@ impl Putter {
         match self.0.internal(KEY).map_or(&[][..], |it| it) {
             [PAIR, high, low, both @ ..] => {
                 let length = u16::from_be_bytes([*high, *low]);
-                let (own, publisher) = both.split_at_checked(length.into()).unwrap_or_default();
-                (own, Some(publisher))
+                let parts = both.split_at_checked(length.into());
+                parts.map_or((&[], None), |(own, publisher)| (own, Some(publisher)))
             }
             own => (own, None),
         }
@@ -150,29 +150,21 @@ impl Putter {
 
     /// Makes this user, who chose the destination of a publication's copy, its putter. Its reports keep the publisher's authority.
     pub fn record_as_subscriber(&self, properties: &mut Properties) {
-        // The reports of a message without a putter are not checked.
-        let publisher = Self::of(properties).map_or_else(
-            || vec![ADMINISTRATOR],
-            |it| it.for_reports().stored().to_vec(),
-        );
+        let publisher = Self::of(properties).and_then(Self::for_reports);
+        let publisher = publisher.as_ref().map_or(&[][..], Self::stored);
         let length = u16::try_from(self.stored().len()).unwrap_or(u16::MAX);
-        let pair = [
-            &[PAIR],
-            &length.to_be_bytes()[..],
-            self.stored(),
-            &publisher,
-        ]
-        .concat();
+        let pair = [&[PAIR], &length.to_be_bytes()[..], self.stored(), publisher].concat();
         Self::from_stored(pair).record_in(properties);
     }
 
-    /// The user who chose where the reports go.
+    /// The user who chose where the reports go. `None` for the copy of a publication that had no putter.
     #[must_use]
-    pub fn for_reports(self) -> Self {
-        self.parts()
-            .1
-            .map(<[u8]>::to_vec)
-            .map_or(self, Self::from_stored)
+    pub fn for_reports(self) -> Option<Self> {
+        match self.parts().1 {
+            Some([]) => None,
+            Some(publisher) => Some(Self::from_stored(publisher.to_vec())),
+            None => Some(self),
+        }
     }
 
     fn from_stored(stored: Vec<u8>) -> Self {

@@ -185,9 +185,10 @@ pub(crate) fn noted_since(properties: &Properties, queue: &QueueName) -> Option<
 pub fn note_report(original: &MessageDescriptor, report: &mut MessageDescriptor) {
     let origin = original.put_queue_manager.as_ref();
     let is_returning = origin.is_some_and(|it| it.as_str() == original.reply_to_queue_manager);
-    let putter = Putter::of(&original.properties).map(Putter::for_reports);
-    if let Some(putter) = &putter {
-        putter.record_in(&mut report.properties);
+    let putter = Putter::of(&original.properties).and_then(Putter::for_reports);
+    match &putter {
+        Some(putter) => putter.record_in(&mut report.properties),
+        None => drop(report.properties.take_internal(InternalProperty::Putter)),
     }
     let since = match putter {
         Some(putter) if putter.used_reply_alias() => return,

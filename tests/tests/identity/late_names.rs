@@ -257,3 +257,18 @@ async fn regression_the_report_of_a_retried_copy_has_the_publishers_authority() 
     ours.app("get OUT");
     ours.wait_depth(1, "VAULT", 1);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn regression_another_member_checks_the_subscriber_of_a_copy() {
+    let ours = started("ferrymq init ours --uniform", 2);
+    let session = ours.client().await.session().await.unwrap();
+    let mut call = subscribe_to("mine", "news");
+    (call.queue, call.queue_manager) = ("OUT".into(), "QM2".into());
+    let _subscription = session.subscribe(call).await.unwrap();
+    ours.mqsc(2, &format!("{CLOSE}\nDEFINE QLOCAL(OUT) UNIFORM(NO)"));
+    ours.admin("pub news refused --persistent -m QM1");
+    ours.wait_depth(2, DEAD, 1);
+    ours.mqsc(2, GRANT);
+    ours.admin(&format!("dlq retry {DEAD} --all -m QM2"));
+    ours.wait_depth(2, "OUT", 1);
+}

@@ -128,6 +128,27 @@ fn a_message_keeps_the_groups_that_count_and_no_name_passes_for_another() {
 }
 
 #[test]
+fn a_copy_has_its_subscribers_authority_and_its_reports_the_publishers() {
+    let mut bench = Bench::new();
+    bench.record("QUEUE MINE PRINCIPAL(reader) PUT");
+    let putter = |name| Putter::new(bench.objects(), &user(name));
+    for publisher in [None, Some(putter("writer"))] {
+        let mut properties = Properties::NONE;
+        if let Some(publisher) = &publisher {
+            publisher.record_in(&mut properties);
+        }
+        // The second subscriber gets a copy that was published again.
+        for (subscriber, may_put) in [("other", false), ("reader", true)] {
+            putter(subscriber).record_as_subscriber(&mut properties);
+            let of_copy = Putter::of(&properties).unwrap();
+            let name = (&QueueName::new("MINE").unwrap(), None);
+            assert_eq!(of_copy.may_reach(bench.objects(), name), may_put);
+            assert_eq!(of_copy.for_reports(), publisher);
+        }
+    }
+}
+
+#[test]
 fn records_decide_as_the_table_says() {
     let records = [
         "QMGR self PRINCIPAL(app) CONNECT,INQ",

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use ferrymq_authority::{Putter, records_decide};
-use ferrymq_objects::{Attributes, KeptObject, QueueManager, SubscriptionTerms};
+use ferrymq_authority::Putter;
+use ferrymq_objects::{Attributes, KeptObject, SubscriptionTerms};
 use ferrymq_selector::{MessageFields, PublicationFields, Selector};
 use ferrymq_types::{
     AttributeValue, CorrelationId, MessageDescriptor, ObjectId, Position, QueueName, ReasonCode,
@@ -18,7 +18,6 @@ use crate::api::{ConnectionId, HandleId, ObjectName, Step};
 use crate::catalog::Catalog;
 use crate::journal::account_name;
 use crate::queues::Queues;
-use crate::redefinitions::{End, Meaning, Since};
 use crate::work::{BTreeSet, Rest};
 
 /// What a subscription is called that was given no name.
@@ -151,17 +150,6 @@ impl Subscription {
     /// Whether it needs a managed queue and has none yet.
     pub(crate) const fn lacks_queue(&self) -> bool {
         self.terms.destination.is_none() && self.managed.is_none()
-    }
-
-    /// Whether an application chose its destination, which has been redefined and closed to it since. Other members know only
-    /// the publisher, so their queues are always checked here.
-    pub(crate) fn is_closed(&self, objects: &QueueManager, name: &ObjectName) -> bool {
-        let Some(putter) = self.putter.as_ref().filter(|_| records_decide(objects)) else {
-            return false;
-        };
-        let meaning = Meaning::of(objects, name);
-        (meaning.end() == End::OnMember || meaning.is_newer(Since::around(self.created)))
-            && !putter.may_reach(objects, (&name.queue, name.queue_manager.as_ref()))
     }
 
     /// Where its publications go.

@@ -4,7 +4,6 @@
 use std::cell::OnceCell;
 use std::sync::Arc;
 
-use ferrymq_authority::Putter;
 use ferrymq_objects::{
     DefinitionType, LocalQueue, PublicationCorrelation, PublicationPriority, Queue, RETAINED_QUEUE,
 };
@@ -27,7 +26,7 @@ use crate::handlers::provisioning::provisioning_handler;
 use crate::handlers::routing::{Checked, Report, routing_handler, unless_closed};
 use crate::journal::{Journal, Note};
 use crate::queues::Queues;
-use crate::redefinitions::Since;
+use crate::redefinitions::{Since, is_closed};
 use crate::routes::Wish;
 use crate::topics::{
     PERSISTENCE_PROPERTY, Subscription, TOPIC_PROPERTY, VERSION_PROPERTY, is_managed,
@@ -102,6 +101,9 @@ impl Publication {
         let mut message = self.message.clone();
         let d = &mut message.descriptor;
         d.properties = self.properties(subscription)?;
+        if let Some(subscriber) = &subscription.putter {
+            subscriber.record_as_subscriber(&mut d.properties);
+        }
         if subscription.jms.is_none() && !JmsView::new(d).has_senders_id() {
             d.message_id = MessageId::NONE;
         }
@@ -340,7 +342,7 @@ impl CopyHandler<'_> {
     pub(super) fn address(
         &mut self,
         step: &mut Step<'_>,
-        mut message: Message,
+        message: Message,
         name: &ObjectName,
         subscription: Option<&Subscription>,
         may_dead_letter: bool,
@@ -366,9 +368,6 @@ impl CopyHandler<'_> {
         };
         if !may_dead_letter {
             return Err(refusal);
-        }
-        if let Some(subscriber) = subscription.and_then(|it| it.putter.as_ref()) {
-            subscriber.record_as_subscriber(&mut message.descriptor.properties);
         }
         let dead = self.dead_copy(step, message, name, refusal);
         let (queue, message) = dead.map_err(|_| refusal)?;
@@ -399,20 +398,11 @@ impl CopyHandler<'_> {
             ..Wish::default()
         };
         let route = routing_handler!(self).route(&qmgr, name, &wish);
-        let is_closed = || subscription.is_some_and(|it| it.is_closed(&qmgr, name));
+        let chosen = subscription.filter(|it| it.putter.is_some());
+        let since = chosen.map(|it| Since::around(it.created));
+        let is_closed = || is_closed(&qmgr, &message.descriptor, name, since);
         let route = unless_closed(route, name, is_closed)?;
-        // A publisher who may put there could be the subscriber, and could delay the copy until the name is closed.
-        let is_chosen = subscription.is_some_and(|it| it.putter.is_some());
-        let since = route.since(
-            &qmgr,
-            &message.descriptor,
-            name,
-            is_chosen.then(|| Since::around(step.now)),
-        );
-        let since = since.filter(|_| {
-            Putter::of(&message.descriptor.properties)
-                .is_some_and(|it| it.may_reach(&qmgr, (&name.queue, name.queue_manager.as_ref())))
-        });
+        let since = route.since(&qmgr, &message.descriptor, name, since);
         let mut put = Put::passing_on(message, name.clone());
         if subscription.is_some_and(|it| it.terms.priority == PublicationPriority::AsQueueDefined) {
             put.priority = None;
