@@ -27,11 +27,9 @@ pub(super) fn leads_to_closed_object(
         return false;
     };
     if let Some(putter) = putter {
-        return !putter.may_deliver(
-            objects,
-            descriptor,
-            (&name.queue, name.queue_manager.as_ref()),
-        );
+        let addressed = (&name.queue, name.queue_manager.as_ref());
+        let mut users = header_author(&putter).into_iter().chain([putter]);
+        return users.any(|it| !it.may_deliver(objects, descriptor, addressed));
     }
     // Only the user's name is known. One that fills the field may be the beginning of another user's.
     let sender = user(descriptor.user_identifier.trim_end());
@@ -39,6 +37,11 @@ pub(super) fn leads_to_closed_object(
     let names = opened(objects, &name.queue, name.queue_manager.as_ref());
     let may_put = || is_whole && check(objects, &sender, &names, &[Authority::Put].into()).is_ok();
     !is_open_by_patterns(objects, &names) && !may_put()
+}
+
+/// Who wrote the dead-letter header that a message came with. For a subscriber's copy, that is the publisher.
+fn header_author(putter: &Putter) -> Option<Putter> {
+    putter.clone().for_reports().filter(Putter::wrote_header)
 }
 
 /// Whether the origin was missing or closed when the message failed, or has been created or may have been redirected since.
@@ -52,7 +55,7 @@ fn is_redefined(
     if origin.route.is_some() || origin.subscriber.is_some() && is_managed(&name.queue) {
         return false;
     }
-    if origin.reason == Some(ReasonCode::NOT_AUTHORIZED) || putter.is_some_and(Putter::wrote_header)
+    if origin.reason == Some(ReasonCode::NOT_AUTHORIZED) || putter.and_then(header_author).is_some()
     {
         return true;
     }

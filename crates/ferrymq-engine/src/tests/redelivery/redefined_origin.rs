@@ -245,7 +245,10 @@ fn a_report_needs_its_putters_authority_whatever_the_put_time_says() {
 
 #[test]
 fn regression_the_time_in_an_applications_own_header_does_not_spare_its_retry() {
-    for granted in ["OUT", "OTHER"] {
+    for (granted, is_copy) in ["OUT", "OTHER"]
+        .into_iter()
+        .flat_map(|it| [(it, false), (it, true)])
+    {
         let w = &mut guarded(13);
         let mut message = put("DLQ", "x");
         let (d, full) = (&mut message.descriptor, ReasonCode::Q_FULL);
@@ -253,6 +256,13 @@ fn regression_the_time_in_an_applications_own_header_does_not_spare_its_retry() 
         let header = DeadLetterHeader::wrap(d, &message.header, full, "OUT", "QM1", "app", future);
         message.body = [header, message.body].concat().into();
         putter(w).record_put(&w.qmgr, d);
+        if is_copy {
+            let subscriber = User {
+                administrator: true,
+                ..User::default()
+            };
+            Putter::new(&w.qmgr, &subscriber).record_as_subscriber(&mut d.properties);
+        }
         w.done_put(C1, Request::Put(Box::new(message)));
         define_out(w, w.now.saturating_add(SECOND), granted);
         let retried = operate(w, request("DLQ", MoveTo::Origin), 1, None);
