@@ -185,12 +185,18 @@ pub(crate) fn withdraw(
     local
 }
 
+/// How long a deleted queue manager waits for its channels to break off.
+const CHANNELS_END_MAX: Duration = Duration::from_secs(5);
+
 /// Stops a deleted queue manager if it still runs, and forgets its failure.
 pub(crate) async fn stop_deleted(queue_managers: &QueueManagers, name: &QueueManagerName) {
     if let Some(local) = withdraw(queue_managers, name) {
         local.handle.quiesce();
         local.channels.quiesce();
         local.channels.break_off();
+        // Otherwise the engine's end fails their requests, which they log as errors.
+        let ended = queue_managers.wait_channels(std::slice::from_ref(&local));
+        drop(tokio::time::timeout(CHANNELS_END_MAX, ended).await);
         local.handle.stop();
         local.handle.stopped().await;
     }
