@@ -27,6 +27,7 @@ use spill::Spill;
 
 pub(crate) use memory::{bytes_of_length, memory_bytes};
 pub use pool::buffer_of;
+pub(crate) use shared::is_same_body;
 
 #[derive(Debug, Default)]
 pub(crate) struct Bodies {

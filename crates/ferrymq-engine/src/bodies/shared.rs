@@ -1,6 +1,6 @@
 //! Bodies that several messages have: what is published is stored once, however many subscribers get it (rule U8).
 
-use ferrymq_types::BodyId;
+use ferrymq_types::{BodyId, Message};
 
 use super::Bodies;
 use crate::packed::Packed;
@@ -9,6 +9,11 @@ use crate::packed::Packed;
 pub(super) struct Shared {
     messages: u32,
     is_written: bool,
+}
+
+/// Whether two messages have one buffer as their body, as an original and its report with full data do.
+pub(crate) fn is_same_body(one: &Message, other: &Message) -> bool {
+    !one.body.is_empty() && core::ptr::eq(&raw const *one.body, &raw const *other.body)
 }
 
 impl Bodies {
@@ -21,16 +26,22 @@ impl Bodies {
         self.shared_bodies.insert(body, shared);
     }
 
-    /// A stored message names a body that is not its own.
-    pub(crate) fn recover_reference(&mut self, body: BodyId) {
-        if self.recovered_bodies.get(body).is_none() {
-            return self.recovered_bodies.insert(body, ());
-        }
+    /// One more message names a stored body. Recovery does not count the message whose own id it has, so that one must go in the
+    /// same write set.
+    pub(crate) fn add_reference(&mut self, body: BodyId) {
         let shared = self.shared_bodies.entry(body).or_insert(Shared {
             messages: 1,
             is_written: true,
         });
         shared.messages = shared.messages.saturating_add(1);
+    }
+
+    /// A stored message names a body that is not its own.
+    pub(crate) fn recover_reference(&mut self, body: BodyId) {
+        if self.recovered_bodies.get(body).is_none() {
+            return self.recovered_bodies.insert(body, ());
+        }
+        self.add_reference(body);
     }
 
     /// Every message is there: one that was only moved has its body alone.

@@ -114,8 +114,21 @@ impl CommitHandler<'_> {
             .unit_ended(unit.connection, &unit.moved_handles, id, true);
         let destination = unit.puts.first().map(|(queue, _)| *queue);
         // A report of a delivery is put by what delivers.
-        let reports = unit.gets.values().filter_map(|locked| locked.report);
-        unit.puts.extend(reports.map(|r| (r.queue, r.sequence)));
+        for (sequence, locked) in unit.gets.iter() {
+            let Some(report) = locked.report else {
+                continue;
+            };
+            unit.puts.push((report.queue, report.sequence));
+            // It takes over the stored body, so that draining a full disk needs no room for data.
+            let original = self.queues.entry(locked.queue, sequence);
+            if let Some(body) = report
+                .body
+                .filter(|it| original.is_some_and(|entry| entry.body == *it))
+                && self.queues.set_body(report.queue, report.sequence, body)
+            {
+                self.bodies.add_reference(body);
+            }
+        }
         // A row and a body for each message, and the outcome.
         let messages = unit.puts.len().saturating_add(unit.gets.len());
         let mut changes = Vec::with_capacity(messages.saturating_mul(2).saturating_add(2));

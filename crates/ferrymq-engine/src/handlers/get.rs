@@ -550,7 +550,13 @@ impl GetHandler<'_> {
             None if report.is_some() => {
                 let unit = self.transactions.begin_own(p.connection);
                 self.queues.hide(queue, sequence, State::Locked);
-                self.lock_in_unit(unit, queue, sequence, None, report);
+                self.lock_in_unit(
+                    unit,
+                    (queue, sequence),
+                    None,
+                    report,
+                    (&found.message, entry),
+                );
                 after =
                     after.max(commit_handler!(self).commit_unit(step, unit, CommitRecord::Nothing));
             }
@@ -596,7 +602,13 @@ impl GetHandler<'_> {
                     ),
                     None => found.row,
                 };
-                self.lock_in_unit(unit, queue, sequence, row, report);
+                self.lock_in_unit(
+                    unit,
+                    (queue, sequence),
+                    row,
+                    report,
+                    (&found.message, entry),
+                );
             }
         }
         self.queues
@@ -649,14 +661,14 @@ impl GetHandler<'_> {
     fn lock_in_unit(
         &mut self,
         unit: UnitOfWorkId,
-        queue: ObjectId,
-        sequence: Sequence,
+        (queue, sequence): (ObjectId, Sequence),
         row: Option<Box<MessageRow>>,
         report: Option<Report>,
+        original: (&Message, &Entry),
     ) {
         let pending = match report {
             Some(Report::To { queue, message }) => {
-                Some(message_handler!(self).add_pending_report(queue, *message))
+                Some(message_handler!(self).add_pending_report(queue, *message, original))
             }
             Some(Report::Nowhere(note)) => {
                 self.transactions.note(unit, note);

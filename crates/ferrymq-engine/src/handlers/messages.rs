@@ -8,7 +8,7 @@ use ferrymq_types::{AccountReason, Change, Message, ObjectId, Position, ReasonCo
 
 use super::handler;
 use crate::api::{State, Step};
-use crate::bodies::{Bodies, memory_bytes};
+use crate::bodies::{Bodies, is_same_body, memory_bytes};
 use crate::catalog::Catalog;
 use crate::dead_letters::DeadLetters;
 use crate::entry::{Entry, ROW_BYTES, new_entry, row_of};
@@ -208,7 +208,11 @@ impl MessageHandler<'_> {
         &mut self,
         queue: ObjectId,
         message: Message,
+        (original, stored): (&Message, &Entry),
     ) -> PendingReport {
+        let is_stored =
+            stored.is_persistent() && message.descriptor.persistence == stored.persistence;
+        let body = (is_stored && is_same_body(&message, original)).then_some(stored.body);
         let bytes = memory_bytes(&message);
         let write_bytes = (message.total_length() as u64).saturating_add(ROW_BYTES);
         let sequence = self.journal.next_sequence();
@@ -219,6 +223,7 @@ impl MessageHandler<'_> {
             sequence,
             bytes,
             write_bytes,
+            body,
         }
     }
 

@@ -2,7 +2,9 @@
 
 use bytes::Bytes;
 use ferrymq_objects::LocalQueue;
-use ferrymq_types::{Change, MessageRow, ObjectId, Position, ReasonCode, Sequence, Timestamp};
+use ferrymq_types::{
+    BodyId, Change, MessageRow, ObjectId, Position, ReasonCode, Sequence, Timestamp,
+};
 
 use super::Queues;
 use super::dead_groups::Known;
@@ -333,6 +335,12 @@ impl Queues {
         self.by_id.get_mut(&queue)?.change(sequence, |entry| {
             (entry.backout_count, entry.journaled_count) = (count, count);
         })
+    }
+
+    /// Gives an uncommitted message a body that is stored already. Returns whether the message exists.
+    pub(crate) fn set_body(&mut self, queue: ObjectId, sequence: Sequence, body: BodyId) -> bool {
+        let queue = self.by_id.get_mut(&queue);
+        queue.is_some_and(|q| q.change(sequence, |entry| entry.body = body).is_some())
     }
 
     /// Adds a failed attempt to a message if the backout `counts`, and returns the message.

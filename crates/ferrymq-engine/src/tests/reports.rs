@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use ferrymq_types::{
-    AccountReason, CorrelationId, DeadLetterHeader, Message, MessageDescriptor, MessageType,
-    Persistence, Priority, ReasonCode, ReportOptions,
+    AccountReason, BodyId, CorrelationId, DeadLetterHeader, Message, MessageDescriptor,
+    MessageType, Persistence, Priority, ReasonCode, ReportOptions,
 };
 
 use super::harness::{C1, C2, World, get, named, put, put_np, unit};
@@ -351,27 +351,70 @@ fn report_expiration_of_a_message_on_its_way_has_the_applications_data() {
     assert_eq!(r.descriptor.format, "MQSTR");
 }
 
+fn stored_bodies(w: &World) -> Vec<BodyId> {
+    w.rows.bodies.keys().copied().collect()
+}
+
 #[test]
-fn regression_a_full_disk_cuts_the_data_of_a_report_and_does_not_discard_it() {
+fn a_full_disk_cuts_an_exception_report_only_beside_its_dead_letter() {
+    const EXCEPTION: u32 = 0x0100_0000;
+    for (discard, lengths) in [(0, [100, 200]), (DISCARD_MSG, [200, 0])] {
+        let mut w = World::new();
+        w.alter_local("A", |queue| queue.backout_threshold = 1);
+        w.put(asking(
+            (EXCEPTION * WITH_FULL_DATA) | discard,
+            &"x".repeat(200),
+        ));
+        let stored = stored_bodies(&w);
+        w.input(Input::SpaceChanged {
+            puts_allowed: false,
+        });
+        w.begin(C1, unit(1));
+        w.get(Get {
+            syncpoint: Some(unit(1)),
+            ..get("A")
+        });
+        w.back_out(C1, unit(1));
+        w.crash();
+        let found = ["B", "DLQ"].map(|it| w.browse_texts(it).concat().len());
+        assert_eq!(found, lengths);
+        assert_eq!(stored_bodies(&w) == stored, discard != 0);
+    }
+}
+
+#[test]
+fn regression_on_a_full_disk_a_report_takes_over_the_stored_body_of_its_message() {
+    let data = "x".repeat(200);
     for (kind, reply_to) in [COD, EXPIRATION]
         .into_iter()
         .flat_map(|it| [(it, "B"), (it, "MISSING")])
     {
-        let mut w = World::new();
-        let mut p = asking(kind * WITH_FULL_DATA, &"x".repeat(200));
-        p.descriptor.reply_to_queue = reply_to.into();
-        p.descriptor.expires_at = w.until(Duration::from_secs(1));
-        w.put(p);
-        w.input(Input::SpaceChanged {
-            puts_allowed: false,
-        });
-        if kind == COD {
-            w.get(get("A"));
+        for is_cached in [false, true] {
+            let mut w = World::new();
+            let mut p = asking(kind * WITH_FULL_DATA, &data);
+            p.descriptor.reply_to_queue = reply_to.into();
+            p.descriptor.expires_at = w.until(Duration::from_secs(1));
+            w.put(p);
+            if !is_cached {
+                w.crash();
+            }
+            let stored = stored_bodies(&w);
+            w.input(Input::SpaceChanged {
+                puts_allowed: false,
+            });
+            if kind == COD {
+                w.get(get("A"));
+            }
+            w.pass(Duration::from_secs(2));
+            w.crash();
+            let (queue, case) = (
+                if reply_to == "B" { "B" } else { "DLQ" },
+                (kind, reply_to, is_cached),
+            );
+            assert_eq!(w.browse_texts(queue), [data.as_str()], "{case:?}");
+            assert_eq!(stored_bodies(&w), stored, "{case:?}");
+            w.get(get(queue));
+            assert_eq!(stored_bodies(&w), [], "{case:?}");
         }
-        w.pass(Duration::from_secs(2));
-        w.crash();
-        let found = w.browse(if reply_to == "B" { "B" } else { "DLQ" });
-        let lengths = Vec::from_iter(found.iter().map(|it| it.message.body.len()));
-        assert_eq!(lengths, [100], "{kind} {reply_to}");
     }
 }

@@ -1,6 +1,6 @@
 //! Units of work: in memory until they are committed, then one write set.
 
-use ferrymq_types::{Change, MessageRow, ObjectId, Sequence, Timestamp, TopicString};
+use ferrymq_types::{BodyId, Change, MessageRow, ObjectId, Sequence, Timestamp, TopicString};
 
 use super::idle::Idleness;
 use super::isolation::Deliveries;
@@ -150,6 +150,8 @@ pub(crate) struct PendingReport {
     /// Bytes in memory, and in the write set.
     pub(crate) bytes: u64,
     pub(crate) write_bytes: u64,
+    /// The stored body of the delivered message, if it is the report's too.
+    pub(crate) body: Option<BodyId>,
 }
 
 /// Trigger messages that wait for the end of a unit of work.

@@ -2,6 +2,8 @@
 //!
 //! Source: IBM MQ, "Expiry": an expired message is never returned; it goes when a get or browse reaches it, or by a scan.
 
+use std::sync::Arc;
+
 use ferrymq_types::{AccountReason, Message, MessageDescriptor, ObjectId, Sequence};
 
 use super::MoveHandler;
@@ -9,7 +11,7 @@ use crate::api::{State, Step};
 use crate::entry::{ROW_BYTES, row_of};
 use crate::handlers::messages::message_handler;
 use crate::handlers::planning::{Apart, Plan, planning_handler};
-use crate::handlers::routing::routing_handler;
+use crate::handlers::routing::{beside_original, routing_handler};
 use crate::queues::Leaving;
 use crate::redistribution::transit::may_be_moving;
 use crate::requests::FetchedFor;
@@ -68,16 +70,25 @@ impl MoveHandler<'_> {
         step: &mut Step<'_>,
         queue: ObjectId,
         sequence: Sequence,
-        message: &Message,
+        message: &Arc<Message>,
     ) {
         let Some(entry) = self.queues.entry(queue, sequence) else {
             return;
         };
-        let requested = message.descriptor.report.expiration();
+        let mut requested = message.descriptor.report.expiration();
+        // On a transmission queue only its row tells whether it is kept.
+        if self.queues.is_kept_expired(self.catalog, queue, &entry)
+            && self.queues.is_destination(self.catalog, queue)
+        {
+            requested = beside_original(self.catalog, &message.descriptor, requested);
+        }
         let feedback = MessageDescriptor::FEEDBACK_EXPIRATION;
         let report =
             routing_handler!(self).make_report(step, message, requested, feedback, ROW_BYTES);
-        let mut plan = Plan::default();
+        let mut plan = Plan {
+            message: Some(Arc::clone(message)),
+            ..Plan::default()
+        };
         planning_handler!(self).plan_report(report, &mut plan);
         let row = Box::new(row_of(message, entry.body));
         planning_handler!(self).plan_expired(step, queue, sequence, row, &mut plan);

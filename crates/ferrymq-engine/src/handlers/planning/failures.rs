@@ -17,7 +17,9 @@ use crate::api::Step;
 use crate::dead_letters::{ON_TRANSMISSION_QUEUE, note_route};
 use crate::entry::{ROW_BYTES, length_of, message_of};
 use crate::handlers::provisioning::provisioning_handler;
-use crate::handlers::routing::{Destination, Report, on_way_as_dead, routing_handler};
+use crate::handlers::routing::{
+    Destination, Report, beside_original, on_way_as_dead, routing_handler,
+};
 use crate::limits::BACKOUT_THRESHOLD_REACHED;
 use crate::queues::{EXPIRED, Failed, Place, goes_in_circles};
 use crate::redistribution::transit;
@@ -239,14 +241,14 @@ impl PlanningHandler<'_> {
             .as_ref()
             .is_none_or(|r| r.dead_letter_non_persistent);
         if non_persistent && !is_kept {
-            self.plan_exception_report(step, sequence, &row, &failed, plan);
+            self.plan_exception_report(step, sequence, &row, &failed, false, plan);
             self.plan_discard(queue, sequence, failed.reason, moved.who, plan);
             return true;
         }
         if let Some(name) = redelivery.and_then(|r| r.dead_letter_queue) {
             match self.policy_target(step, queue, &name, Usage::DeadLetter, length, plan) {
                 Ok(target) => {
-                    self.plan_exception_report(step, sequence, &row, &failed, plan);
+                    self.plan_exception_report(step, sequence, &row, &failed, true, plan);
                     moved.reason = AccountReason::DeadLettered(failed.reason);
                     self.plan_move(queue, sequence, &row, &target, moved, plan);
                     return true;
@@ -259,7 +261,9 @@ impl PlanningHandler<'_> {
                 }
             }
         }
-        if report.discard() && self.plan_exception_report(step, sequence, &row, &failed, plan) {
+        if report.discard()
+            && self.plan_exception_report(step, sequence, &row, &failed, false, plan)
+        {
             self.plan_discard(queue, sequence, failed.reason, moved.who, plan);
             return true;
         }
@@ -270,7 +274,7 @@ impl PlanningHandler<'_> {
         match routing_handler!(self).way_to_dead_letters(queue, &moved.descriptor, with_header) {
             Ok(way) => {
                 if !report.discard() {
-                    self.plan_exception_report(step, sequence, &row, &failed, plan);
+                    self.plan_exception_report(step, sequence, &row, &failed, true, plan);
                 }
                 let (name, queue_manager) = match (&to, self.queues.get(queue)) {
                     (Some((name, queue_manager)), _) => (name.as_str(), queue_manager),
@@ -305,7 +309,7 @@ impl PlanningHandler<'_> {
                     return false;
                 };
                 if !report.discard() {
-                    self.plan_exception_report(step, sequence, &row, &failed, plan);
+                    self.plan_exception_report(step, sequence, &row, &failed, true, plan);
                 }
                 moved.reason = AccountReason::DeadLettered(refusal);
                 self.plan_move(queue, sequence, &row, &target, moved, plan);
@@ -324,9 +328,13 @@ impl PlanningHandler<'_> {
         sequence: Sequence,
         row: &MessageRow,
         failed: &Failed,
+        is_kept: bool,
         plan: &mut Plan,
     ) -> bool {
-        let requested = row.descriptor.report.exception();
+        let mut requested = row.descriptor.report.exception();
+        if is_kept {
+            requested = beside_original(self.catalog, &row.descriptor, requested);
+        }
         let whole = match requested {
             RequestedReport::No => return true,
             // That is reported as such, if it is.

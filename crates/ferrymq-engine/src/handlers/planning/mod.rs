@@ -23,7 +23,7 @@ use ferrymq_types::{
 
 use super::handler;
 use crate::api::{Operation, State, Step};
-use crate::bodies::Bodies;
+use crate::bodies::{Bodies, is_same_body};
 use crate::catalog::Catalog;
 use crate::dead_letters::{Absence, DeadLetters};
 use crate::entry::{Entry, entry_of, length_of, new_entry, row_of, usual_body};
@@ -94,6 +94,28 @@ pub(crate) struct Plan {
 }
 
 impl Plan {
+    /// Lets the report that was planned last take over the stored body of a removed message, if it carries that. Returns whether it does.
+    fn give_body_to_report(&mut self, removed: &Entry, message: &Message) -> bool {
+        let Some((_, _, report, made)) = self.reports.last_mut() else {
+            return false;
+        };
+        let [
+            ..,
+            Change::SetBody { id, .. },
+            Change::SetMessage { row, .. },
+        ] = &mut self.changes[..]
+        else {
+            return false;
+        };
+        if *id != report.body || !removed.is_persistent() || !is_same_body(made, message) {
+            return false;
+        }
+        (row.body, report.body) = (removed.body, removed.body);
+        self.changes
+            .swap_remove(self.changes.len().saturating_sub(2));
+        true
+    }
+
     /// The plan of a single message, which may have been read whole for it.
     pub(crate) fn alone(message: Option<Arc<Message>>) -> Self {
         Self {
@@ -344,9 +366,15 @@ impl PlanningHandler<'_> {
         };
         self.jobs.left(queue, sequence, Fate::Gone);
         let is_logged = self.queues.is_dead(queue, sequence) && self.catalog.puts_allowed();
-        let Some(Removed { entry, .. }) = message_handler!(self).take_off(queue, sequence) else {
+        let Some(Removed { entry, message }) = message_handler!(self).take_off(queue, sequence)
+        else {
             return;
         };
+        if let Some(message) = message.or_else(|| plan.message.clone())
+            && plan.give_body_to_report(&entry, &message)
+        {
+            self.bodies.add_reference(entry.body);
+        }
         self.bodies
             .changes_of_removal(queue, sequence, &entry, &mut plan.changes);
         plan.notes.push(Note {

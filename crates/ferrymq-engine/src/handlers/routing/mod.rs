@@ -28,7 +28,7 @@ use crate::topics::is_managed;
 pub(crate) use destinations::{Destination, on_its_way, on_way_as_dead};
 pub(crate) use members::{admit_shared_topic, unless_closed};
 pub use reports::{REPORT_DATA_LENGTH, report_about};
-pub(crate) use reports::{Report, report_bytes_max};
+pub(crate) use reports::{Report, beside_original, report_bytes_max};
 
 handler! {
     RoutingHandler, routing_handler! in routing;

@@ -15,6 +15,7 @@ use ferrymq_types::{
 use super::{Checked, RoutingHandler, unless_closed};
 use crate::api::{ObjectName, Put, Step};
 use crate::bodies::memory_bytes;
+use crate::catalog::Catalog;
 use crate::dead_letters::record_long_destination;
 use crate::entry::ROW_BYTES;
 use crate::journal::{Detail, Note, account_name};
@@ -137,6 +138,23 @@ pub(crate) fn report_bytes_max(requested: RequestedReport, length: u64) -> u64 {
     data.saturating_add(ROW_BYTES).saturating_add(HEADERS_BYTES)
 }
 
+/// What a report carries whose original stays stored. On a full disk there is no room for the data twice. A report that replaces its
+/// original takes over the stored body.
+pub(crate) fn beside_original(
+    catalog: &Catalog,
+    original: &MessageDescriptor,
+    requested: RequestedReport,
+) -> RequestedReport {
+    let is_cut = requested == RequestedReport::WithFullData
+        && original.persistence == Persistence::Persistent
+        && !catalog.puts_allowed();
+    if is_cut {
+        RequestedReport::WithData
+    } else {
+        requested
+    }
+}
+
 /// A report that is ready, or why there is none.
 #[derive(Debug)]
 pub(crate) enum Report {
@@ -181,12 +199,6 @@ impl RoutingHandler<'_> {
             .saturating_add(beside);
         let requested = if both > self.catalog.limits().write_set_bytes_max {
             RequestedReport::WithoutData
-        } else if requested == RequestedReport::WithFullData
-            && original.descriptor.persistence == Persistence::Persistent
-            && !self.catalog.puts_allowed()
-        {
-            // Gets go on while the disk is full, and their reports use its reserve.
-            RequestedReport::WithData
         } else {
             requested
         };

@@ -16,7 +16,7 @@ use crate::entry::{ROW_BYTES, row_of};
 use crate::handlers::messages::message_handler;
 use crate::handlers::moves::move_handler;
 use crate::handlers::planning::{Moved, Plan, planning_handler};
-use crate::handlers::routing::routing_handler;
+use crate::handlers::routing::{beside_original, routing_handler};
 use crate::journal::{Detail, Note};
 use crate::requests::{Pending, PendingDeadLetter};
 
@@ -221,7 +221,8 @@ impl TransmitHandler<'_> {
         beside: u64,
         plan: &mut Plan,
     ) {
-        let requested = message.descriptor.report.exception();
+        let descriptor = &message.descriptor;
+        let requested = beside_original(self.catalog, descriptor, descriptor.report.exception());
         let beside = beside.saturating_add(ROW_BYTES);
         let report =
             routing_handler!(self).make_report(step, message, requested, reason.get(), beside);
