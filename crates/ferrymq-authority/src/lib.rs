@@ -14,6 +14,7 @@ mod admitted_topics;
 mod channel_rules;
 mod client_authentication;
 mod crossings;
+mod indirect_routes;
 mod parse;
 mod pattern;
 mod precedence;
@@ -36,6 +37,7 @@ pub use channel_rules::{
 };
 pub use client_authentication::{PeerCertificateNames, PeerRefusal, check_peer};
 pub use crossings::{Arrival, arrivals};
+pub use indirect_routes::IndirectRoutes;
 pub use parse::{PATTERN_LENGTH_MAX, PatternError, PatternErrorKind, parse_distinguished_name};
 pub use pattern::{MismatchKind, PeerMismatch, PeerPattern, serial_text};
 pub use precedence::{compare_channel_profiles, compare_rules, takes_precedence};
@@ -43,8 +45,8 @@ pub use profiles::compare_profiles;
 pub use putter::Putter;
 pub use review::{blocks_partners_of, check_rule_change, review_records};
 pub use rights::{
-    EVERYBODY, Grant, ObjectName, Refusal, User, check, entity_rights, grants, is_open_by_patterns,
-    opened, records_decide, rights,
+    EVERYBODY, Grant, ObjectName, Refusal, User, check, entity_rights, grants, opened,
+    records_decide, rights,
 };
 pub use roles::{Permission, Role};
 pub use routes::{

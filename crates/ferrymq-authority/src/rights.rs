@@ -180,26 +180,43 @@ pub fn rights(
         .collect()
 }
 
-/// Whether a group may put to an object through a generic profile, and so may everybody else to whom one grants it.
-/// Any one of `names` decides.
-#[must_use]
-pub fn is_open_by_patterns(queue_manager: &QueueManager, names: &[ObjectName]) -> bool {
-    let patterns = queue_manager.authorities.iter().filter(|(profile, _)| {
-        let covers =
-            |(object, name): &ObjectName| profile.object() == *object && covers(profile, name);
-        profile.is_generic() && names.first().is_some_and(covers)
-    });
-    let granted: BTreeSet<&Entity> = patterns
-        .flat_map(|(_, records)| records)
-        .filter_map(|(entity, allowed)| allowed.contains(&Authority::Put).then_some(entity))
-        .collect();
-    let may_put = |entity: &&Entity| {
-        names.iter().any(|(object, name)| {
-            let (_, allowed) = entity_rights(queue_manager, entity, *object, name);
-            allowed.contains(&Authority::Put)
-        })
+/// Whether a user of unknown groups has an authority for any one of `names`, whichever they are. That needs every group that may
+/// connect, whoever a generic profile grants it to, and each principal that may connect and `may_be_user`.
+pub(crate) fn is_open_to_all(
+    queue_manager: &QueueManager,
+    names: &[ObjectName],
+    authority: Authority,
+    may_be_user: impl Fn(&str) -> bool,
+) -> bool {
+    let mut all = BTreeSet::new();
+    for (profile, records) in &queue_manager.authorities {
+        let is_pattern = profile.is_generic()
+            && (names.first())
+                .is_some_and(|(object, name)| profile.object() == *object && covers(profile, name));
+        let counts = |entity: &Entity, allowed: &BTreeSet<Authority>| {
+            let is_candidate = match entity {
+                Entity::Group(name) => name != EVERYBODY,
+                Entity::Principal(name) => may_be_user(name),
+            };
+            is_pattern && allowed.contains(&authority)
+                || is_candidate && allowed.contains(&Authority::Connect)
+        };
+        all.extend(
+            records
+                .iter()
+                .filter(|it| counts(it.0, it.1))
+                .map(|it| it.0),
+        );
+    }
+    let is_allowed = |entity: &&Entity| {
+        let mut user = User::default();
+        match entity {
+            Entity::Group(name) => user.groups.extend([name.clone()]),
+            Entity::Principal(name) => user.name.clone_from(name),
+        }
+        check(queue_manager, &user, names, &[authority].into()).is_ok()
     };
-    granted.iter().any(|it| matches!(it, Entity::Group(_))) && granted.iter().all(may_put)
+    all.iter().any(|it| matches!(it, Entity::Group(_))) && all.iter().all(is_allowed)
 }
 
 /// The profile `**` does not grant these for a [reply queue](is_reply_queue), because earlier releases of `ferrymq init` gave it to

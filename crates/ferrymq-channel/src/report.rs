@@ -2,7 +2,8 @@
 
 use ferrymq_engine::{ObjectName, Put, report_about};
 use ferrymq_types::{
-    ChannelName, DeadLetterHeader, Message, QueueName, ReasonCode, Timestamp, UnitOfWorkId,
+    ChannelName, DeadLetterHeader, InternalProperty, Message, QueueName, ReasonCode, Timestamp,
+    UnitOfWorkId,
 };
 
 /// The exception report about a message, without where it goes. `None` if none is asked for.
@@ -51,6 +52,7 @@ pub fn dead_letter(
     );
     // Its way ends here. Whoever sends it on begins another one.
     put.descriptor.channel_hops = 0;
+    (put.descriptor.properties).take_internal(InternalProperty::NamedDestination);
     // The engine moves the full name into the failure record.
     if let Ok(queue) = QueueName::new(destination_queue) {
         put.descriptor.properties.set_destination(&queue);

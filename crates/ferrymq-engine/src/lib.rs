@@ -73,7 +73,6 @@ pub use limits::{CHANNEL_TRIGGER_WAIT, Limits, OUTCOME_KEPT};
 pub use packed::use_tiny_pages;
 #[doc(hidden)]
 pub use queues::defines_queue;
-pub use redefinitions::note_report;
 pub use topics::{
     TEMPORARY_TOPIC_PREFIX, hears_cluster, is_temporary_topic, jms_subscription_name,
     lacks_receiver, spans_cluster,

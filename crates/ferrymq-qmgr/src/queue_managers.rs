@@ -76,6 +76,19 @@ impl Served {
     }
 }
 
+/// Tells a member of a uniform cluster the definitions of the others, whose remote queues may lead to its own.
+fn serve_members(handle: &QueueManagerHandle, definitions: &Definitions) {
+    let cluster_of = |objects: &QueueManager| objects.attributes.uniform_cluster();
+    let cluster = (definitions.queue_managers.get(handle.name())).and_then(|it| cluster_of(it));
+    if cluster.is_some() || cluster_of(&handle.objects()).is_some() {
+        let others = definitions.queue_managers.values().filter(|it| {
+            it.attributes.name != *handle.name() && cluster.is_some() && cluster_of(it) == cluster
+        });
+        let request = ClientRequest::SetMembers(others.cloned().collect());
+        handle.connect().tell(Request::Client(request));
+    }
+}
+
 /// The running queue managers: single copies, and replicas while they are active.
 #[derive(Debug)]
 pub(crate) struct QueueManagers {
@@ -232,6 +245,7 @@ impl QueueManagers {
                 return;
             };
             let clusters = now.clusters.clone();
+            serve_members(&local.handle, &applied.definitions);
             served.insert(name.clone(), now);
             if is_served && Arc::ptr_eq(&current.clusters, &clusters) {
                 continue;

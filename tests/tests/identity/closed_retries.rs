@@ -52,6 +52,36 @@ fn a_publication_for_a_defined_subscription_is_retried_to_its_closed_destination
 }
 
 #[test]
+fn regression_a_defined_subscription_opens_its_destination_only_to_its_publishers() {
+    let mut ours = Installation::create("ferrymq init ours", 1);
+    ours.start();
+    ours.mqsc(1, "DEFINE QLOCAL(FEED) BOTHRESH(1)");
+    ours.app("put FEED forged --persistent");
+    ours.app("get FEED --rollback");
+    ours.wait_depth(1, DEAD, 1);
+    let close = close("FEED");
+    ours.mqsc(
+        1,
+        &format!(
+            "DELETE QLOCAL(FEED)
+             {close}
+             DEFINE QLOCAL(FEED)
+             DEFINE TOPIC(EU) TOPICSTR('news/eu')
+             DEFINE TOPIC(SPORT) TOPICSTR('sport')
+             DEFINE SUB(FEED) TOPICSTR('news/#') DEST(FEED)
+             SET AUTHREC PROFILE(SYSTEM.BASE.TOPIC) OBJTYPE(TOPIC) GROUP('Applications') AUTHRMV(PUB)"
+        ),
+    );
+    for (topic, result) in [("SPORT", "Moved 0 of 1"), ("EU", "Moved 1 of 1")] {
+        let grant = format!(
+            "SET AUTHREC PROFILE({topic}) OBJTYPE(TOPIC) GROUP('Applications') AUTHADD(PUB)"
+        );
+        ours.mqsc(1, &grant);
+        assert_has(&retry(&ours, DEAD, "QM1"), result);
+    }
+}
+
+#[test]
 fn regression_a_retry_from_another_member_reaches_only_a_closed_queue_that_has_not_changed() {
     let mut ours = Installation::create("ferrymq init ours --uniform", 2);
     ours.start();

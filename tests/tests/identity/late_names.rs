@@ -38,26 +38,75 @@ fn assert_retry_is_refused(at: &Installation) {
 #[test]
 fn regression_a_message_on_its_way_to_a_member_does_not_enter_a_name_that_was_closed_meanwhile() {
     let ours = started("ferrymq init ours --uniform", 2);
-    ours.mqsc(
-        2,
-        "DEFINE QREMOTE(VIA) UNIFORM(NO) RNAME(OUT) RQMNAME(QM1)\nSTOP CHANNEL(UC.QM1)",
-    );
-    for queue in ["OUT@QM1", "OPEN@QM1", "VIA"] {
+    ours.mqsc(2, "STOP CHANNEL(UC.QM1)");
+    for queue in ["OUT@QM1", "OPEN@QM1"] {
         ours.app(&format!("put {queue} {queue} --persistent -m QM2"));
     }
     let define = "DEFINE QALIAS(OUT) TARGET(VAULT)\nDEFINE QLOCAL(OPEN) UNIFORM(NO)";
     ours.mqsc(1, &format!("{CLOSE}\n{define}"));
     ours.mqsc(2, "START CHANNEL(UC.QM1)");
 
-    // An administrator chose the target of the remote queue.
-    assert_eq!(ours.admin("get VAULT --wait 60s -m QM1"), "VIA");
-    assert_eq!(ours.app("get OPEN -m QM1"), "OPEN@QM1");
+    assert_eq!(ours.app("get OPEN --wait 60s -m QM1"), "OPEN@QM1");
     ours.wait_depth(1, DEAD, 1);
     assert_retry_is_refused(&ours);
 
     ours.mqsc(1, GRANT);
     ours.admin(&format!("dlq retry {DEAD} --all -m QM1"));
     assert_eq!(ours.admin("get VAULT -m QM1"), "OUT@QM1");
+}
+
+#[test]
+fn regression_another_members_definition_covers_a_redefined_target_only_while_it_is_open() {
+    let mut ours = started("ferrymq init ours --uniform", 2);
+    ours.mqsc(2, "STOP CHANNEL(UC.QM1)");
+    let cases = [
+        ("KEPT", "ALTER QREMOTE(VIA.KEPT) DESCR('Changed')"),
+        (
+            "ALIASED",
+            "DEFINE QALIAS(A) UNIFORM(NO) TARGET(VIA.ALIASED)",
+        ),
+        ("DELETED", "DELETE QREMOTE(VIA.DELETED)"),
+        ("MOVED", "ALTER QREMOTE(VIA.MOVED) RNAME(ORDERS)"),
+        ("CLOSED", ""),
+        ("SUB", ""),
+        ("NOSUB", "DELETE SUB(NOSUB)"),
+    ];
+    for (queue, change) in cases {
+        if queue.ends_with("SUB") {
+            let to = format!("DEST({queue}) DESTQMGR(QM1)");
+            ours.mqsc(2, &format!("DEFINE SUB({queue}) TOPICSTR({queue}) {to}"));
+            ours.app(&format!("pub {queue} {queue} --persistent -m QM2"));
+        } else {
+            let to = format!("RNAME({queue}) RQMNAME(QM1)");
+            ours.mqsc(2, &format!("DEFINE QREMOTE(VIA.{queue}) UNIFORM(NO) {to}"));
+            ours.app(&format!("put VIA.{queue} {queue} --persistent -m QM2"));
+        }
+        let close = CLOSE.replace("OUT", queue);
+        ours.mqsc(2, &format!("{close}\n{change}"));
+        ours.mqsc(
+            1,
+            &format!("DEFINE QALIAS({queue}) UNIFORM(NO) TARGET(VAULT)"),
+        );
+    }
+    for queue in ["VIA.ALIASED", "VIA.CLOSED"] {
+        ours.mqsc(1, &CLOSE.replace("OUT", queue));
+    }
+    // A queue manager that has just started knows the other's definitions too.
+    ours.kill();
+    ours.start();
+    ours.mqsc(2, "START CHANNEL(UC.QM1)");
+    ours.wait_depth(1, DEAD, 4);
+    for queue in ["KEPT", "ALIASED", "SUB"] {
+        assert_eq!(ours.admin("get VAULT --wait 60s -m QM1"), queue);
+    }
+    assert_retry_is_refused(&ours);
+
+    ours.mqsc(2, "ALTER QREMOTE(VIA.MOVED) RNAME(MOVED)");
+    // QM1 has applied the command above once its own is done.
+    ours.mqsc(1, "ALTER QLOCAL(VAULT) DESCR('Closed')");
+    let retried = ours.run_as("admin", &["dlq", "retry", DEAD, "--all", "-m", "QM1"]);
+    assert_has(&text(&retried.stdout), "Moved 1 of 4");
+    assert_eq!(ours.admin("get VAULT -m QM1"), "MOVED");
 }
 
 #[test]
@@ -127,6 +176,10 @@ async fn regression_a_report_does_not_enter_a_name_that_was_closed_since_the_put
     ours.wait_depth(1, DEAD, routes.len());
     assert_retry_is_refused(&ours);
     ours.wait_depth(1, "VAULT", 0);
+
+    ours.mqsc(1, GRANT);
+    ours.admin(&format!("dlq retry {DEAD} --all -m QM1"));
+    ours.wait_depth(1, "VAULT", routes.len());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -152,15 +205,30 @@ async fn regression_a_report_does_not_enter_a_closed_queue_through_a_queue_manag
 async fn authority_for_a_reply_to_alias_covers_the_reports_of_every_member() {
     let ours = started("ferrymq init ours --uniform", 2);
     ours.mqsc(2, "DEFINE QLOCAL(THERE) UNIFORM(NO)");
-    ours.mqsc(1, "DEFINE QREMOTE(REPLY) UNIFORM(NO) RNAME(VAULT)");
-    let mut put = described(put_to("THERE", "report"), |d| {
-        d.report = DELIVERY_REPORT;
-        d.reply_to_queue = "REPLY".into();
-    });
-    put.object_queue_manager = "QM2".into();
-    ours.client().await.put(put).await.unwrap();
+    ours.mqsc(
+        1,
+        "DEFINE QREMOTE(REPLY) UNIFORM(NO) RNAME(VAULT)
+         DEFINE QREMOTE(LATER) UNIFORM(NO) RNAME(OUT) RQMNAME(QM1)",
+    );
+    for reply_to in ["REPLY", "LATER", "LATER"] {
+        let mut put = described(put_to("THERE", "report"), |d| {
+            d.report = DELIVERY_REPORT;
+            d.reply_to_queue = reply_to.into();
+        });
+        put.object_queue_manager = "QM2".into();
+        ours.client().await.put(put).await.unwrap();
+    }
+    let define = "DELETE QREMOTE(REPLY)\nDEFINE QALIAS(OUT) TARGET(VAULT)";
+    ours.mqsc(1, &format!("{CLOSE}\n{define}"));
+    ours.app("get THERE --count 2 --wait 60s -m QM2");
+    ours.wait_depth(1, "VAULT", 2);
+
+    // Without the alias, nothing covers the new definition.
+    ours.mqsc(1, "DELETE QREMOTE(LATER)");
+    ours.mqsc(2, "ALTER QLOCAL(THERE) DESCR('Requests')");
     ours.app("get THERE --wait 60s -m QM2");
-    ours.wait_depth(1, "VAULT", 1);
+    ours.wait_depth(2, DEAD, 1);
+    ours.wait_depth(1, "VAULT", 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -196,6 +264,44 @@ async fn regression_an_applications_subscription_does_not_follow_its_queue_into_
     ours.mqsc(1, GRANT);
     ours.admin("pub news allowed --persistent");
     assert_eq!(ours.admin("get VAULT"), "allowed");
+    ours.admin(&format!("dlq retry {DEAD} --all"));
+    ours.wait_depth(1, "VAULT", 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn regression_a_subscription_without_a_putter_is_checked_and_records_its_owner_on_resume() {
+    let mut ours = started("ferrymq init ours", 1);
+    ours.mqsc(1, "DEFINE QLOCAL(OUT)\nALTER QMGR AUTHREC(DISABLED)");
+    let subscribe = async |ours: &Installation, queue: &str| {
+        let session = ours.client().await.session().await.unwrap();
+        let mut call = subscribe_to("mine", "news");
+        call.queue = queue.into();
+        session
+            .subscribe(call)
+            .await
+            .unwrap()
+            .close()
+            .await
+            .unwrap();
+    };
+    subscribe(&ours, "OUT").await;
+    // Another group may connect, so an unknown user may be in it.
+    ours.mqsc(
+        1,
+        "ALTER QMGR AUTHREC(ENABLED)
+         SET AUTHREC OBJTYPE(QMGR) GROUP('Readers') AUTHADD(CONNECT)",
+    );
+    ours.admin("pub news unchanged --persistent");
+    assert_eq!(ours.app("get OUT"), "unchanged");
+    ours.mqsc(1, "DELETE QLOCAL(OUT)\nDEFINE QALIAS(OUT) TARGET(VAULT)");
+    ours.admin("pub news refused --persistent");
+    ours.wait_depth(1, DEAD, 1);
+
+    subscribe(&ours, "OUT").await;
+    ours.kill();
+    ours.start();
+    ours.admin("pub news allowed --persistent");
+    assert_eq!(ours.admin("get VAULT"), "allowed");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -205,9 +311,9 @@ async fn regression_a_report_for_another_queue_managers_application_does_not_rea
     const EXCEPTION_REPORT: u32 = 0x0700_0000;
     let ours = started("ferrymq init ours", 2);
     ours.mqsc(1, "STOP CHANNEL(QM1.TO.QM2)");
-    let client = ours.client().await;
+    let (app, admin) = (ours.client().await, ours.client_as("admin").await);
     for (queue, report) in [("ORDERS", DELIVERY_REPORT), ("MISSING", EXCEPTION_REPORT)] {
-        for partner in ["BANK", "OPEN"] {
+        for (client, partner) in [(&app, "BANK"), (&app, "OPEN"), (&admin, "BANK")] {
             let mut put = described(put_to(queue, "report"), |d| {
                 d.report = report;
                 d.reply_to_queue = "PAYMENTS".into();
@@ -221,17 +327,30 @@ async fn regression_a_report_for_another_queue_managers_application_does_not_rea
         2,
         "SET AUTHREC PROFILE(BANK) OBJTYPE(RQMNAME) GROUP('Applications') AUTHADD(NONE)
          SET AUTHREC PROFILE('**') OBJTYPE(RQMNAME) PRINCIPAL('ferrymq-mca') AUTHADD(PUT,SETALL)
+         SET AUTHREC PROFILE(BANK) OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(NONE)
          DEFINE QLOCAL(BANK) USAGE(XMITQ)
          DEFINE QLOCAL(OPEN) USAGE(XMITQ)",
     );
     ours.mqsc(1, "START CHANNEL(QM1.TO.QM2)");
-    ours.app("get ORDERS --count 2 --wait 60s -m QM2");
+    ours.app("get ORDERS --count 3 --wait 60s -m QM2");
     ours.wait_depth(2, "OPEN", 2);
-    // The two messages for the missing queue, and the two reports for the bank.
-    ours.wait_depth(2, DEAD, 4);
-    let retried = ours.run_as("admin", &["dlq", "retry", DEAD, "--all", "-m", "QM2"]);
-    assert_has(&text(&retried.stdout), "Moved 0 of 4");
-    ours.wait_depth(2, "BANK", 0);
+    // The three messages for the missing queue, and the application's two reports for the bank.
+    ours.wait_depth(2, DEAD, 5);
+    let retry = || {
+        text(
+            &ours
+                .run_as("admin", &["dlq", "retry", DEAD, "--all", "-m", "QM2"])
+                .stdout,
+        )
+    };
+    assert_has(&retry(), "Moved 0 of 5");
+    ours.wait_depth(2, "BANK", 2);
+
+    ours.mqsc(
+        2,
+        "SET AUTHREC PROFILE(BANK) OBJTYPE(RQMNAME) PRINCIPAL('app') AUTHADD(PUT)",
+    );
+    assert_has(&retry(), "Moved 2 of 5");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -144,9 +144,9 @@ const ENGINE_ORDER: &[&str] = &[
     "limits",
     "api",
     "entry",
-    "redefinitions",
     // Components.
     "catalog",
+    "redefinitions",
     "journal",
     "bodies",
     "queues",

@@ -8,11 +8,11 @@ use ferrymq_objects::{
     Definitions, Entity, ObjectKind, QUEUE_MANAGER_PROFILE, QueueManager,
 };
 use ferrymq_types::{
-    AttributeValue, InternalProperty, Properties, QueueManagerId, QueueManagerName, QueueName,
-    Timestamp,
+    AttributeValue, InternalProperty, MessageDescriptor, Properties, QueueManagerId,
+    QueueManagerName, QueueName, Timestamp,
 };
 
-use crate::{Putter, User, check, opened, records_decide, rights};
+use crate::{IndirectRoutes, Putter, User, check, opened, records_decide, rights};
 
 /// A queue manager that commands were run on.
 struct Bench {
@@ -121,9 +121,54 @@ fn a_message_keeps_the_groups_that_count_and_no_name_passes_for_another() {
         let mut properties = Properties::NONE;
         Putter::new(bench.objects(), &user(&text)).record_in(&mut properties);
         assert!(properties.internal(InternalProperty::Putter).unwrap().len() <= 4096);
-        let name = (&QueueName::new("PAY").unwrap(), None);
-        let putter = Putter::of(&properties).unwrap();
-        assert_eq!(putter.may_reach(bench.objects(), name), may_put, "{text}");
+        let putter = Putter::recorded(&properties).unwrap();
+        assert_eq!(may_reach(&bench, &putter, "PAY"), may_put, "{text}");
+    }
+}
+
+fn may_reach(bench: &Bench, putter: &Putter, queue: &str) -> bool {
+    let routes = IndirectRoutes::new(Arc::new(QueueManager::clone(bench.objects())));
+    let name = (&QueueName::new(queue).unwrap(), None);
+    putter.may_reach(bench.objects(), &routes, name)
+}
+
+#[test]
+fn regression_a_presumed_putter_has_its_own_authority_and_that_of_every_application() {
+    let open = "QUEUE ** GROUP(Others) PUT";
+    let cases: [(&[&str], &str, bool); 10] = [
+        (&[], "app", false),
+        (&[open], "app", true),
+        (&[open, "QMGR self GROUP(nobody) CONNECT"], "app", true),
+        // Its group may be the one that has lost the pattern.
+        (&[open, "QMGR self GROUP(Former) CONNECT"], "app", false),
+        (&[open, "QMGR self PRINCIPAL(app) CONNECT"], "app", false),
+        (&[open, "QMGR self PRINCIPAL(app2) CONNECT"], "app", true),
+        (
+            &[open, "QMGR self PRINCIPAL(payments-service) CONNECT"],
+            "payments-ser",
+            false,
+        ),
+        (
+            &["QMGR self GROUP(Only) CONNECT", "QUEUE PAY GROUP(Only) PUT"],
+            "app",
+            true,
+        ),
+        (&["QUEUE PAY PRINCIPAL(app) PUT"], "app", true),
+        (
+            &["QUEUE PAY PRINCIPAL(payments-ser) PUT"],
+            "payments-ser",
+            false,
+        ),
+    ];
+    for (records, user_identifier, may_put) in cases {
+        let mut bench = Bench::new();
+        records.iter().for_each(|it| bench.record(it));
+        let descriptor = MessageDescriptor {
+            user_identifier: user_identifier.into(),
+            ..MessageDescriptor::default()
+        };
+        let found = may_reach(&bench, &Putter::of(&descriptor), "PAY");
+        assert_eq!(found, may_put, "{records:?} {user_identifier}");
     }
 }
 
@@ -132,17 +177,16 @@ fn a_copy_has_its_subscribers_authority_and_its_reports_the_publishers() {
     let mut bench = Bench::new();
     bench.record("QUEUE MINE PRINCIPAL(reader) PUT");
     let putter = |name| Putter::new(bench.objects(), &user(name));
-    for publisher in [None, Some(putter("writer"))] {
-        let mut properties = Properties::NONE;
-        if let Some(publisher) = &publisher {
-            publisher.record_in(&mut properties);
+    for publisher in [Putter::presumed(""), putter("writer")] {
+        let mut descriptor = MessageDescriptor::default();
+        if !publisher.is_presumed() {
+            publisher.record_in(&mut descriptor.properties);
         }
         // The second subscriber gets a copy that was published again.
         for (subscriber, may_put) in [("other", false), ("reader", true)] {
-            putter(subscriber).record_as_subscriber(&mut properties);
-            let of_copy = Putter::of(&properties).unwrap();
-            let name = (&QueueName::new("MINE").unwrap(), None);
-            assert_eq!(of_copy.may_reach(bench.objects(), name), may_put);
+            putter(subscriber).record_as_subscriber(&mut descriptor);
+            let of_copy = Putter::of(&descriptor);
+            assert_eq!(may_reach(&bench, &of_copy, "MINE"), may_put);
             assert_eq!(of_copy.for_reports(), publisher);
         }
     }

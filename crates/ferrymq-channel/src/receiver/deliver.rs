@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use ferrymq_engine::{Failure, ObjectName, Reply, Request, note_report};
+use ferrymq_engine::{Failure, ObjectName, Reply, Request};
 use ferrymq_objects::SYSTEM_DEAD_LETTER_QUEUE;
 use ferrymq_types::{
     AccountReason, Message, MessageDescriptor, Persistence, QueueManagerName, ReasonCode,
@@ -500,8 +500,7 @@ impl ReceiverMca {
         match reply_to(&d.message, partner.as_ref()) {
             Err(reason) => self.report_failed(now, reason, effects),
             Ok(name) => {
-                let mut put = report::pass_on(&message, name, syncpoint);
-                note_report(&d.message.descriptor, &mut put.descriptor);
+                let put = report::pass_on(&message, name, syncpoint);
                 self.ask(Request::Put(Box::new(put)), effects);
             }
         }

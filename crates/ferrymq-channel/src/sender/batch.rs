@@ -330,10 +330,13 @@ impl SenderMca {
             }
         };
         if !self.config.channel.base.is_automatic() {
-            // Any other receiver checks a user of its own, and may be of a release that refuses these.
-            let properties = &mut outgoing.message.descriptor.properties;
-            properties.take_internal(InternalProperty::Putter);
+            // Any other receiver checks a user of its own, except for reports.
+            let descriptor = &mut outgoing.message.descriptor;
+            let properties = &mut descriptor.properties;
             properties.take_internal(InternalProperty::NamedDestination);
+            if !descriptor.report.wants_any() {
+                properties.take_internal(InternalProperty::Putter);
+            }
         }
         let length = u64::try_from(outgoing.message.data_length()).unwrap_or(u64::MAX);
         if length > u64::from(length_max) {

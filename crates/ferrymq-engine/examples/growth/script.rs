@@ -587,6 +587,7 @@ fn members(rig: &mut Rig) {
     let general = [
         Client::WatchPresence(None),
         Client::SetDeleted([name("GONE")].into()),
+        Client::SetMembers(Vec::new()),
         Client::HomeUse(keys),
         Client::RenameHiddenQueues,
         Client::PauseMoves(1, vec![name("DEEP")]),

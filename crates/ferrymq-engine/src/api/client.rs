@@ -199,6 +199,8 @@ pub enum ClientRequest {
     SetDeleted(BTreeSet<QueueManagerName>),
     /// Record the homes of the uniform cluster; `None` if it has none yet. Reply: [`crate::Reply::Done`].
     SetHomes(Option<Arc<ferrymq_objects::HomeTable>>),
+    /// Record the definitions of the other members of the uniform cluster. Reply: [`crate::Reply::Done`].
+    SetMembers(Vec<Arc<ferrymq_objects::QueueManager>>),
     /// Ask what this member holds for each name. Reply: [`ClientReply::HomeUse`].
     HomeUse(Vec<ferrymq_types::HomeKey>),
     /// Give a new name to each permanent dynamic queue whose messages a definition hides. Reply: [`ClientReply::Renamed`].

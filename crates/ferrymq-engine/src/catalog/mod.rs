@@ -13,6 +13,7 @@ mod private;
 
 use std::sync::Arc;
 
+use ferrymq_authority::{IndirectRoutes, records_decide};
 use ferrymq_objects::{
     CHANNEL_INITIATION_QUEUE, Command, HomeTable, LocalQueue, Queue, QueueManager, Target, Usage,
     changed_keys,
@@ -39,6 +40,7 @@ pub(crate) struct Catalog {
     qmgr: Arc<QueueManager>,
     /// Those of commands alone.
     defined: Arc<QueueManager>,
+    indirect_routes: IndirectRoutes,
     limits: Limits,
     homes: Option<Arc<HomeTable>>,
     /// Fields of later command versions are not stored.
@@ -81,6 +83,7 @@ impl Catalog {
         Self {
             off_queues: OffQueues::of(&qmgr),
             defined: Arc::clone(&qmgr),
+            indirect_routes: IndirectRoutes::new(Arc::clone(&qmgr)),
             qmgr,
             limits: Limits::default(),
             homes: None,
@@ -160,6 +163,19 @@ impl Catalog {
         if self.command_version >= Command::VERSION_OF_FULL_NAMES {
             properties.set_destination(queue);
         }
+    }
+
+    pub(crate) const fn indirect_routes(&self) -> &IndirectRoutes {
+        &self.indirect_routes
+    }
+
+    pub(crate) fn set_members(&mut self, members: Vec<Arc<QueueManager>>) {
+        self.indirect_routes.set_members(members);
+    }
+
+    /// Whether new messages and subscriptions record their user.
+    pub(crate) fn records_putters(&self) -> bool {
+        self.command_version >= Command::VERSION_OF_STORE_REVISION_1 && records_decide(&self.qmgr)
     }
 
     /// Removes the internal properties that may not be stored yet from a message that is put.
@@ -341,6 +357,7 @@ impl Catalog {
         all.queues.clone_from(&self.qmgr.queues);
         let before = std::mem::replace(&mut self.qmgr, Arc::new(all));
         let earlier = std::mem::replace(&mut self.defined, Arc::clone(defined));
+        self.indirect_routes.set_own(Arc::clone(defined));
         let mut changed = ChangedQueues::default();
         for name in changed_keys(&earlier.queues, &defined.queues) {
             self.define(name, defined.queues.get(name));

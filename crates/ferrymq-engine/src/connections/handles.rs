@@ -153,19 +153,6 @@ impl Connections {
         Ok(open.name.clone())
     }
 
-    /// When `object` was opened, if it is a handle, and the local queue to which its name led then.
-    pub(crate) fn opened(
-        &self,
-        connection: ConnectionId,
-        object: &Object,
-    ) -> Option<(Timestamp, Option<ObjectId>)> {
-        let Object::Handle(handle) = object else {
-            return None;
-        };
-        let open = self.handles.get(&(connection, *handle))?;
-        Some((open.opened, open.queue))
-    }
-
     /// What is asked for its attributes through a handle.
     pub(crate) fn handle_for_inquire(
         &self,
@@ -406,15 +393,16 @@ impl Connections {
     /// What is settled about the place of a message.
     pub(crate) fn wish(&self, connection: ConnectionId, put: &Put) -> Wish {
         let has_travelled = put.descriptor.hops() > 0;
-        let anew = |is_fixed| Wish {
-            has_travelled,
-            is_fixed,
-            ..Wish::default()
-        };
         let handle = match &put.object {
             Object::Handle(handle) => self.handles.get(&(connection, *handle)),
             // Source: IBM MQ, "MQPUT1": as with MQOO_BIND_NOT_FIXED.
             Object::Named(_) | Object::Topic(_) => None,
+        };
+        let anew = |is_fixed| Wish {
+            has_travelled,
+            is_fixed,
+            opened: handle.map(|it| (it.opened, it.queue)),
+            ..Wish::default()
         };
         let Some((handle, bound)) = handle.and_then(|h| Some((h, h.bound.as_ref()?))) else {
             return anew(false);

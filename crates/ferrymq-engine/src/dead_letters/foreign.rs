@@ -67,7 +67,7 @@ fn follow_subscription(
         && catalog.local(&name.queue).is_err()
         && let Some(queue) = record.returning_to().and_then(|it| topics.queue_of(it))
         && may_put(
-            objects,
+            catalog,
             topics,
             channel,
             &put.descriptor,

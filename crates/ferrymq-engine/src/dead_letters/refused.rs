@@ -13,8 +13,10 @@ use ferrymq_types::{
 
 use super::Origin;
 use super::origin::dead_letter_header;
-use super::redefined_origin::{is_copy_for_defined_subscription, leads_to_closed_object};
+use super::redefined_origin::leads_to_closed_object;
 use crate::api::ObjectName;
+use crate::catalog::Catalog;
+use crate::redefinitions::has_putter;
 use crate::topics::Topics;
 
 /// Precedes the user in `last_consumer` of such a dead letter, which no application has had.
@@ -54,19 +56,19 @@ fn refusal_of(record: &FailureRecord) -> Option<Refusal> {
 
 /// Whether a dead letter may go to the queue that it names, which may have been defined or closed since it arrived.
 pub(crate) fn check_retry(
-    objects: &QueueManager,
+    catalog: &Catalog,
     topics: &Topics,
     row: &MessageRow,
     origin: &Origin,
 ) -> Result<(), ReasonCode> {
     // If the check cannot be repeated, the earlier result applies.
     let was_allowed = || {
-        origin.reason != Some(ReasonCode::NOT_AUTHORIZED)
-            && !leads_to_unchecked_topic(objects, &row.descriptor, origin)
-            && (!leads_to_closed_object(objects, &row.descriptor, origin)
-                || is_copy_for_defined_subscription(objects, row, origin))
+        (origin.reason != Some(ReasonCode::NOT_AUTHORIZED)
+            || Putter::of(&row.descriptor).was_refused())
+            && !leads_to_unchecked_topic(catalog.qmgr(), &row.descriptor, origin)
+            && !leads_to_closed_object(catalog, &row.descriptor, origin)
     };
-    if is_allowed_now(objects, topics, row, origin).unwrap_or_else(was_allowed) {
+    if is_allowed_now(catalog, topics, row, origin).unwrap_or_else(was_allowed) {
         Ok(())
     } else {
         Err(ReasonCode::NOT_AUTHORIZED)
@@ -86,7 +88,7 @@ fn leads_to_unchecked_topic(
 }
 
 /// A message or a channel names a user, but not its groups.
-pub(super) fn user(name: &str) -> User {
+fn user(name: &str) -> User {
     User {
         name: name.to_owned(),
         ..User::default()
@@ -95,12 +97,12 @@ pub(super) fn user(name: &str) -> User {
 
 /// Whether a dead letter may be published. Its name may not have led to this topic when it arrived, so every reason needs the check.
 pub(crate) fn check_publication(
-    objects: &QueueManager,
+    catalog: &Catalog,
     topics: &Topics,
     row: &MessageRow,
     origin: &Origin,
 ) -> Result<(), ReasonCode> {
-    match is_allowed_now(objects, topics, row, origin) {
+    match is_allowed_now(catalog, topics, row, origin) {
         Some(true) => Ok(()),
         Some(false) | None => Err(ReasonCode::NOT_AUTHORIZED),
     }
@@ -108,7 +110,7 @@ pub(crate) fn check_publication(
 
 /// Whether a dead letter may go to its subscription. If a receiver made it, the partner has named that subscription.
 pub(crate) fn check_subscriber(
-    objects: &QueueManager,
+    catalog: &Catalog,
     topics: &Topics,
     row: &MessageRow,
     origin: &Origin,
@@ -120,7 +122,7 @@ pub(crate) fn check_subscriber(
     if let Some(refusal) = row.descriptor.failure.as_deref().and_then(refusal_of)
         && let Some(queue) = subscriber.and_then(|it| topics.queue_of(it))
         && may_put(
-            objects,
+            catalog,
             topics,
             &refusal,
             &row.descriptor,
@@ -134,11 +136,12 @@ pub(crate) fn check_subscriber(
 
 /// `None` if the check cannot be repeated, as for a message that another queue manager or an earlier release refused.
 fn is_allowed_now(
-    objects: &QueueManager,
+    catalog: &Catalog,
     topics: &Topics,
     row: &MessageRow,
     origin: &Origin,
 ) -> Option<bool> {
+    let objects = catalog.qmgr();
     if !records_decide(objects) {
         return Some(true);
     }
@@ -160,17 +163,18 @@ fn is_allowed_now(
     {
         return Some(true);
     }
-    may_put(objects, topics, &refusal, descriptor, origin)
+    may_put(catalog, topics, &refusal, descriptor, origin)
 }
 
 /// Whether the receiver and user in `refusal` may put a message to `origin`; `None` if that cannot be told.
 pub(super) fn may_put(
-    objects: &QueueManager,
+    catalog: &Catalog,
     topics: &Topics,
     refusal: &Refusal,
     descriptor: &MessageDescriptor,
     origin: &Origin,
 ) -> Option<bool> {
+    let objects = catalog.qmgr();
     if !records_decide(objects) {
         return Some(true);
     }
@@ -180,9 +184,9 @@ pub(super) fn may_put(
     let is_automatic = channel.is_some_and(|it| it.base.is_automatic());
     let is_report = descriptor.message_type == MessageType::REPORT
         && descriptor.put_application_name == refusal.channel.as_str()
-        && Putter::of(&descriptor.properties).is_some_and(|it| it.relies_on_receivers());
+        && has_putter(descriptor);
     if is_automatic && leads_to_unchecked_topic(objects, descriptor, origin)
-        || (is_automatic || is_report) && leads_to_closed_object(objects, descriptor, origin)
+        || (is_automatic || is_report) && leads_to_closed_object(catalog, descriptor, origin)
     {
         return Some(false);
     }

@@ -668,6 +668,10 @@ impl Engine {
                 self.set_homes(step, homes);
                 Ok((Position::ZERO, Reply::Done))
             }
+            ClientRequest::SetMembers(members) => {
+                self.catalog.set_members(members);
+                Ok((Position::ZERO, Reply::Done))
+            }
             ClientRequest::HomeUse(keys) => Ok(self.home_uses(&keys)),
             ClientRequest::AllowOverflow => {
                 self.connections.allow_overflow(connection);

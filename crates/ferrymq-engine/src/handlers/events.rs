@@ -268,7 +268,7 @@ impl EventHandler<'_> {
         let name = ObjectName::parse(queue, "")?;
         let qmgr = Arc::clone(self.catalog.qmgr());
         let route = routing_handler!(self)
-            .route(&qmgr, &name, &Wish::default())
+            .resolve_route(&qmgr, &name, &Wish::default())
             .map_err(|failure| failure.reason)?;
         // Priority and persistence are the queue's.
         let put = Put {

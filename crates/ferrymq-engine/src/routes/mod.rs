@@ -8,7 +8,9 @@ mod channel_status;
 mod choice;
 
 use ferrymq_objects::{Clusters, Place, QueueManager, Resolution, Target};
-use ferrymq_types::{ChannelName, CorrelationId, ObjectId, QueueManagerName, ReasonCode, Standing};
+use ferrymq_types::{
+    ChannelName, CorrelationId, ObjectId, QueueManagerName, ReasonCode, Standing, Timestamp,
+};
 
 use crate::api::{ChannelHealth, Failure, ObjectName};
 use crate::entry::Key;
@@ -45,6 +47,8 @@ pub(crate) struct Wish {
     pub(crate) is_accepted: bool,
     /// That member has also checked `PUT` of the shared definitions.
     pub(crate) was_enabled: bool,
+    /// When its handle was opened, and the local queue to which the name led then.
+    pub(crate) opened: Option<(Timestamp, Option<ObjectId>)>,
 }
 
 /// Where a put leads.

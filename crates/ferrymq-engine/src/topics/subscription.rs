@@ -134,6 +134,17 @@ impl Subscription {
         }
     }
 
+    /// Whether an application chose its `DEST`.
+    pub(crate) const fn is_to_chosen_queue(&self) -> bool {
+        self.terms.destination.is_some() && !matches!(self.origin, Origin::Command(_))
+    }
+
+    /// That application, as the putter of its copies.
+    pub(crate) fn chooser(&self, catalog: &Catalog) -> Option<Putter> {
+        let is_presumed = || self.is_to_chosen_queue() && catalog.records_putters();
+        (self.putter.clone()).or_else(|| is_presumed().then(|| Putter::presumed(&self.terms.user)))
+    }
+
     /// `EXPIRY`, as a time.
     pub(super) fn ends_at(&self) -> Option<Timestamp> {
         Some(self.created.saturating_add(self.terms.expiry?))
@@ -269,6 +280,20 @@ impl Topics {
 
     fn subscription_mut(&mut self, number: u64) -> Option<&mut Subscription> {
         self.subscriptions.get_mut(&number)
+    }
+
+    /// Records the owner of a subscription that has no putter yet, when it resumes. Returns the row to store then.
+    pub(crate) fn record_owner(
+        &mut self,
+        catalog: &Catalog,
+        number: u64,
+        (user, putter): (&str, Putter),
+    ) -> Option<SubscriptionRow> {
+        let subscription = self.subscription_mut(number).filter(|it| {
+            it.putter.is_none() && it.is_to_chosen_queue() && it.is_stored && it.terms.user == user
+        })?;
+        subscription.putter = Some(putter);
+        Some(subscription.stored_row(catalog, number))
     }
 
     pub(crate) fn subscriptions(&self) -> impl Iterator<Item = (u64, &Subscription)> {

@@ -340,7 +340,7 @@ impl Caller {
             self.may_open(&queue, &[Authority::Put])?;
         }
         selector(text("SELECTOR"))?;
-        if call.attributes.get("DEST").is_some()
+        if (call.resume || call.attributes.get("DEST").is_some())
             && let Some(putter) = self.client.asker.putter(&self.queue_manager().objects())
         {
             let given = call

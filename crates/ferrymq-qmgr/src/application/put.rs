@@ -94,7 +94,7 @@ impl Caller {
         }
         let objects = self.queue_manager().objects();
         if let Some(putter) = asker.putter(&objects) {
-            putter.record_put(&objects, descriptor);
+            putter.record_put(&objects, descriptor, self.now());
         }
         descriptor.failure = None;
         descriptor.expires_at = call.expiry.map(|after| self.now().saturating_add(after));

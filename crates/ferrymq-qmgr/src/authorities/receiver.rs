@@ -8,7 +8,9 @@ use ferrymq_authority::{
 };
 use ferrymq_engine::{Failure, Object, ObjectName, Put, Request};
 use ferrymq_objects::{Authority, AuthorityObject, PutAuthority, QueueManager, ReceiverChannel};
-use ferrymq_types::{InternalProperty, MessageDescriptor, MessageType, QueueManagerName};
+use ferrymq_types::{
+    InternalProperty, MessageDescriptor, MessageType, QueueManagerName, Timestamp,
+};
 
 use super::{Access, Asker, Attempt, further_queues, topics_on_members};
 use crate::audit::Actor;
@@ -88,10 +90,10 @@ impl ReceiverAuthority {
     ) -> Result<Request, Failure> {
         match &mut request {
             _ if self.is_automatic => {}
-            Request::Put(put) => self.note_authority(handle, put),
+            Request::Put(put) => self.admit_topics(handle, put),
             Request::PutReceived { puts, .. } => {
                 for put in puts {
-                    self.note_authority(handle, put);
+                    self.admit_topics(handle, put);
                 }
             }
             _ => {}
@@ -122,9 +124,8 @@ impl ReceiverAuthority {
         }
     }
 
-    /// Replaces what the sender says about a message's authority with this channel's user and the topics that it may use.
-    fn note_authority(&self, handle: &QueueManagerHandle, put: &mut Put) {
-        self.record_putter(&handle.objects(), &mut put.descriptor);
+    /// Replaces the topics for which the sender has admitted a message with those that this channel may use.
+    fn admit_topics(&self, handle: &QueueManagerHandle, put: &mut Put) {
         let mut topics = match &put.object {
             Object::Named(name) if put.header.is_empty() && handle.homes().view().is_some() => {
                 topics_on_members(handle, name)
@@ -140,32 +141,34 @@ impl ReceiverAuthority {
         admit_topics(&mut put.descriptor.properties, &topics).unwrap_or_default();
     }
 
-    fn record_putter(&self, objects: &Arc<QueueManager>, descriptor: &mut MessageDescriptor) {
-        // The channel's own report keeps its note.
-        if descriptor.hops() > 0 {
-            descriptor
-                .properties
-                .take_internal(InternalProperty::NamedDestination);
-        }
-        descriptor
-            .properties
-            .take_internal(InternalProperty::Putter);
-        if !records_decide(objects) {
+    /// Makes this channel's user the putter of an arriving message. Only a sender of this cluster may name the user of its reports.
+    pub(crate) fn record_putter(
+        &self,
+        objects: &Arc<QueueManager>,
+        descriptor: &mut MessageDescriptor,
+        now: Timestamp,
+    ) {
+        if self.is_automatic {
             return;
         }
-        let putter = |user: &User| {
-            if self.is_partner {
-                Putter::new(objects, user)
-            } else {
-                Putter::relying_on_receivers(objects, user)
+        let properties = &mut descriptor.properties;
+        properties.take_internal(InternalProperty::NamedDestination);
+        if self.is_partner || self.sender.is_none() || !records_decide(objects) {
+            properties.take_internal(InternalProperty::Putter);
+        }
+        let putter = match self.channel.putter(objects) {
+            Some(_) if self.by_context && self.user().administrator => {
+                let user = super::user_named(descriptor.user_identifier.trim_end());
+                Putter::new(objects, &user)
             }
+            Some(putter) => putter,
+            None => return,
         };
-        let putter = if self.by_context && self.user().administrator {
-            putter(&super::user_named(descriptor.user_identifier.trim_end()))
+        if self.is_partner {
+            putter.record_put(objects, descriptor, now);
         } else {
-            self.channel.putter.get(objects, || putter(self.user()))
-        };
-        putter.record_put(objects, descriptor);
+            putter.record_relay(objects, descriptor, now);
+        }
     }
 
     /// A retry puts with the queue manager's authority, so the channel must be allowed to put to the origin that a record names.

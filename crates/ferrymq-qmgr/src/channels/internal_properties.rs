@@ -1,8 +1,9 @@
 //! The internal properties of a message on the wire: further properties, after the message's own.
 
 use bytes::Bytes;
+use ferrymq_channel::SenderFrame;
 use ferrymq_proto::v1;
-use ferrymq_types::{InternalProperty, MessageDescriptor, Placement};
+use ferrymq_types::{InternalProperty, Message, MessageDescriptor, Placement};
 
 /// They count towards no other limit. The longest, a subscriber with a publisher, takes a little over 8 KiB.
 const BYTES_MAX: usize = 9 * 1024;
@@ -20,6 +21,23 @@ pub(super) type Values = [Option<Bytes>; KEYS.len()];
 /// Only a moving message has a delivery state.
 fn travels(key: InternalProperty, descriptor: &MessageDescriptor) -> bool {
     key != InternalProperty::Delivery || descriptor.placement() == Placement::Moving
+}
+
+/// Removes the putter from a frame that leaves the cluster. Its groups mean nothing there, and an older release would refuse it.
+pub(super) fn withhold(frame: &mut SenderFrame) {
+    if let Some(message) = message_of(frame) {
+        for key in [InternalProperty::Putter, InternalProperty::NamedDestination] {
+            message.descriptor.properties.take_internal(key);
+        }
+    }
+}
+
+pub(super) fn message_of(frame: &mut SenderFrame) -> Option<&mut Message> {
+    match frame {
+        SenderFrame::Message(m) => Some(&mut m.message),
+        SenderFrame::Fast(m) => Some(&mut m.message),
+        _ => None,
+    }
 }
 
 /// Adds those of `from` to its wire form.

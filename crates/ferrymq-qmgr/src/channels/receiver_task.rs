@@ -295,6 +295,11 @@ impl Running {
                 if let Ok(Some(frame)) = &mut frame {
                     let directory = &mut self.conversation.directory;
                     self.conversation.translator.receive(frame, directory);
+                    if let Some(message) = super::internal_properties::message_of(frame) {
+                        let objects = self.conversation.connection.queue_manager().objects();
+                        let authority = &self.conversation.authority;
+                        authority.record_putter(&objects, &mut message.descriptor, now);
+                    }
                 }
                 frame.map_err(|error| {
                     let text = error.to_string();

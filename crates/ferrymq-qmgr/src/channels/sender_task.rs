@@ -515,6 +515,7 @@ impl Running {
                 }
                 if self.is_outside {
                     failure_history::withhold(&mut frame);
+                    super::internal_properties::withhold(&mut frame);
                 }
                 ferrymq_store::crash_point("channel.before_send");
                 if self.link.is_some() {

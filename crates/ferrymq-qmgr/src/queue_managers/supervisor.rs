@@ -54,6 +54,7 @@ pub(crate) async fn start(
         mut closed,
     } = started.await.map_err(|e| RunError::metadata(&e))??;
     queue_managers.serve_homes(&handle, &at_start);
+    super::serve_members(&handle, &at_start.definitions);
     let definitions = queue_managers.host().metadata().watch();
     handle.authorities().follow(definitions);
     // Unless the only node is starting, a command or plan that deletes them may still be on its way.

@@ -1,10 +1,14 @@
-//! A sender cannot choose the putter that a message has here.
+//! A sender cannot choose the putter that a message has here. One of this cluster names the user of reports to a third party.
 
-use ferrymq_authority::{Putter, User};
-use ferrymq_engine::Request;
-use ferrymq_types::{ChannelName, InternalProperty};
+use std::sync::Arc;
 
-use super::rig::{Rig, put};
+use ferrymq_authority::{IndirectRoutes, Putter, User};
+use ferrymq_types::{
+    ChannelName, InternalProperty, MessageDescriptor, QueueManagerName, QueueName, ReportOptions,
+    Timestamp,
+};
+
+use super::rig::Rig;
 use crate::authorities::{ReceiverAuthority, user_named};
 
 #[tokio::test]
@@ -21,27 +25,43 @@ async fn a_receiver_replaces_the_putter_that_its_sender_states() {
         let (objects, user) = (handle.objects(), user_named("bank"));
         let channel = objects.channels.get(&ChannelName::new("IN").unwrap());
         let channel = channel.unwrap().receiving().unwrap();
-        let authority = ReceiverAuthority::new(&channel, user.clone()).of_partner(true);
-
-        let mut sent = put("Q", "x").put;
-        sent.descriptor.add_hop();
         let administrator = User {
             administrator: true,
             ..User::default()
         };
-        let properties = &mut sent.descriptor.properties;
-        Putter::new(&objects, &administrator).record_in(properties);
-        properties.set_internal(InternalProperty::NamedDestination, "x".into());
-        let Ok(Request::Put(admitted)) = authority.admit(&handle, Request::Put(sent)) else {
-            panic!("the channel may put to Q");
-        };
-        let properties = &admitted.descriptor.properties;
-        let expected = (checks == "ENABLED").then(|| Putter::new(&objects, &user));
-        assert_eq!(Putter::of(properties), expected);
-        assert_eq!(
-            properties.internal(InternalProperty::NamedDestination),
-            None
-        );
+        for (is_partner, is_member) in [(true, false), (true, true), (false, false), (false, true)]
+        {
+            let authority = ReceiverAuthority::new(&channel, user.clone())
+                .of_partner(is_partner)
+                .reporting_to(QueueManagerName::new("QM0").ok().filter(|_| is_member));
+            let mut sent = MessageDescriptor {
+                report: ReportOptions::from_bits(0x800),
+                reply_to_queue: "REPLY".into(),
+                reply_to_queue_manager: "THIRD".into(),
+                ..MessageDescriptor::default()
+            };
+            Putter::new(&objects, &administrator).record_in(&mut sent.properties);
+            (sent.properties).set_internal(InternalProperty::NamedDestination, "x".into());
+            authority.record_putter(&objects, &mut sent, Timestamp::ZERO);
+
+            let routes = IndirectRoutes::new(Arc::clone(&objects));
+            let may_reach = |putter: &Putter, queue| {
+                putter.may_reach(&objects, &routes, (&QueueName::new(queue).unwrap(), None))
+            };
+            let found = Putter::recorded(&sent.properties).map(|it| {
+                [
+                    may_reach(&it, "Q"),
+                    may_reach(&it, "CLOSED"),
+                    may_reach(&it.for_reports(), "CLOSED"),
+                ]
+            });
+            let expected = (checks == "ENABLED").then_some([true, false, is_member && !is_partner]);
+            assert_eq!(found, expected, "{is_partner} {is_member}");
+            assert_eq!(
+                sent.properties.internal(InternalProperty::NamedDestination),
+                None
+            );
+        }
         rig.stop().await;
     }
 }

@@ -92,7 +92,7 @@ impl PlanningHandler<'_> {
             header,
             body: edited.body.clone(),
         };
-        if let Some(putter) = Putter::of(&moving.row.descriptor.properties) {
+        if let Some(putter) = Putter::recorded(&moving.row.descriptor.properties) {
             putter.record_in(&mut message.descriptor.properties);
         }
         // The original decides the topic, so an edited property cannot reach another one.
@@ -116,7 +116,7 @@ impl PlanningHandler<'_> {
         let mut target = queue.base.name.to_string();
         if let Some((queue, there)) = &remote {
             if edited.to.is_none() {
-                moving.mark_return(&mut message.descriptor, true, step.now);
+                moving.mark_return(self.catalog, &mut message.descriptor, true, step.now);
             }
             let properties = &mut message.descriptor.properties;
             admit_shared_topic(self.catalog, (queue, there), properties)?;

@@ -15,13 +15,14 @@ use ferrymq_types::{
 
 use super::{Moved, Plan, PlanningHandler};
 use crate::api::{Move, MoveTo, REMOVED_QUEUE, State, Step};
+use crate::catalog::Catalog;
 use crate::dead_letters::{
     Origin, check_retry, check_subscriber, dead_letter_header, failed_on_foreign_route,
     is_route_ambiguous, with_header, without_header,
 };
 use crate::entry::Entry;
 use crate::handlers::routing::{Destination, on_its_way, routing_handler};
-use crate::redefinitions::{Since, note_destination};
+use crate::redefinitions::{Since, record_destination};
 use crate::topics::PUBLICATIONS;
 
 /// A message that is moved.
@@ -67,12 +68,13 @@ impl Moving {
     /// A member checks the putter if the queue is redefined before the retry arrives.
     pub(super) fn mark_return(
         &self,
+        catalog: &Catalog,
         retry: &mut MessageDescriptor,
         is_remote: bool,
         now: Timestamp,
     ) {
         if let Some(queue) = self.origin.queue.as_ref().filter(|_| is_remote) {
-            note_destination(&mut retry.properties, queue.as_str(), Since::exactly(now));
+            record_destination(catalog, retry, queue, Since::exactly(now));
         }
         let before = self.row.descriptor.failure.as_deref();
         let is_foreign = before.and_then(FailureRecord::foreign).is_some();
@@ -248,9 +250,9 @@ impl PlanningHandler<'_> {
 
     /// Whether a dead letter may go to its origin although nobody has named that queue.
     pub(super) fn check_return(&self, moving: &Moving, plan: &mut Plan) -> Result<(), ReasonCode> {
-        let (objects, row) = (self.catalog.qmgr(), &moving.row);
-        check_retry(objects, self.topics, row, &moving.origin)
-            .and_then(|()| check_subscriber(objects, self.topics, row, &moving.origin))
+        let (catalog, row) = (&*self.catalog, &moving.row);
+        check_retry(catalog, self.topics, row, &moving.origin)
+            .and_then(|()| check_subscriber(catalog, self.topics, row, &moving.origin))
             .inspect_err(|_| {
                 let origin = moving.origin.queue.as_ref();
                 plan.operation
@@ -368,7 +370,12 @@ impl PlanningHandler<'_> {
             self.as_put(&moving, order, step.now)
         };
         if is_return && !is_dead && !order.header {
-            moving.mark_return(&mut message.0, destination.remote.is_some(), step.now);
+            moving.mark_return(
+                self.catalog,
+                &mut message.0,
+                destination.remote.is_some(),
+                step.now,
+            );
         }
         let is_retry = !is_dead && moving.origin.queue.as_ref() == Some(name);
         if is_retry

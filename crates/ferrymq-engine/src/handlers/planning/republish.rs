@@ -60,7 +60,7 @@ impl PlanningHandler<'_> {
         if failed_on_foreign_route(self.catalog.qmgr(), row) {
             return Err(ReasonCode::UNKNOWN_XMIT_Q);
         }
-        check_publication(self.catalog.qmgr(), self.topics, row, origin)?;
+        check_publication(self.catalog, self.topics, row, origin)?;
         Ok(Some(to))
     }
 

@@ -12,7 +12,7 @@ use super::{Moved, Plan, PlanningHandler};
 use crate::api::{ChannelHealth, ObjectName, State, Step};
 use crate::entry::length_of;
 use crate::handlers::availability::availability_handler;
-use crate::redefinitions::is_closed;
+use crate::redefinitions::{Since, is_closed};
 use crate::routes::{NOT_FIXED, Wish};
 use crate::topics::PUBLICATIONS;
 
@@ -77,7 +77,8 @@ impl PlanningHandler<'_> {
         if found.path.iter().any(|q| q.base().put == Enabled::No) {
             return None;
         }
-        if is_closed(&qmgr, &row.descriptor, &name, None) {
+        let since = Since::recorded(&row.descriptor.properties, &name.queue);
+        if is_closed(self.catalog, &row.descriptor, &name, since) {
             return None;
         }
         properties.clear_transit();

@@ -23,10 +23,10 @@ use crate::entry::{ROW_BYTES, new_entry};
 use crate::handlers::commit::commit_handler;
 use crate::handlers::messages::message_handler;
 use crate::handlers::provisioning::provisioning_handler;
-use crate::handlers::routing::{Checked, Report, routing_handler, unless_closed};
+use crate::handlers::routing::{Checked, LastCheck, Report, routing_handler};
 use crate::journal::{Journal, Note};
 use crate::queues::Queues;
-use crate::redefinitions::{Since, is_closed};
+use crate::redefinitions::{Since, record_refusal};
 use crate::routes::Wish;
 use crate::topics::{
     PERSISTENCE_PROPERTY, Subscription, TOPIC_PROPERTY, VERSION_PROPERTY, is_managed,
@@ -101,9 +101,6 @@ impl Publication {
         let mut message = self.message.clone();
         let d = &mut message.descriptor;
         d.properties = self.properties(subscription)?;
-        if let Some(subscriber) = &subscription.putter {
-            subscriber.record_as_subscriber(&mut d.properties);
-        }
         if subscription.jms.is_none() && !JmsView::new(d).has_senders_id() {
             d.message_id = MessageId::NONE;
         }
@@ -309,6 +306,15 @@ impl Copies {
     }
 }
 
+/// The authority check that covers the destination of a subscription's copies.
+const fn last_check(subscription: &Subscription) -> LastCheck {
+    match (subscription.is_to_chosen_queue(), &subscription.putter) {
+        (false, _) => LastCheck::ForTopic,
+        (true, Some(_)) => LastCheck::Earlier(Since::around(subscription.created)),
+        (true, None) => LastCheck::Earlier(Since::exactly(subscription.created)),
+    }
+}
+
 impl CopyHandler<'_> {
     /// Addresses the copy of a subscription: to its queue, else, if the topic allows that, to the dead-letter queue.
     pub(crate) fn address_copy(
@@ -326,7 +332,10 @@ impl CopyHandler<'_> {
             // A dead letter would have no queue to return to.
             return Err(ReasonCode::INVALID_DESTINATION);
         }
-        let message = publication.copy_for(subscription)?;
+        let mut message = publication.copy_for(subscription)?;
+        if let Some(subscriber) = subscription.chooser(self.catalog) {
+            subscriber.record_as_subscriber(&mut message.descriptor);
+        }
         let name = subscription.destination();
         self.address(
             step,
@@ -397,12 +406,11 @@ impl CopyHandler<'_> {
             is_accepted: copies.is_accepted,
             ..Wish::default()
         };
-        let route = routing_handler!(self).route(&qmgr, name, &wish);
-        let chosen = subscription.filter(|it| it.putter.is_some());
-        let since = chosen.map(|it| Since::around(it.created));
-        let is_closed = || is_closed(&qmgr, &message.descriptor, name, since);
-        let route = unless_closed(route, name, is_closed)?;
-        let since = route.since(&qmgr, &message.descriptor, name, since);
+        let last = (
+            &message.descriptor,
+            subscription.map_or(LastCheck::NotNeeded, last_check),
+        );
+        let route = routing_handler!(self).route(&qmgr, (name, &wish), last, step.now)?;
         let mut put = Put::passing_on(message, name.clone());
         if subscription.is_some_and(|it| it.terms.priority == PublicationPriority::AsQueueDefined) {
             put.priority = None;
@@ -411,9 +419,7 @@ impl CopyHandler<'_> {
         if route.queue.definition_type == DefinitionType::TemporaryDynamic {
             put.persistence = Some(Persistence::NonPersistent);
         }
-        let mut checked = routing_handler!(self).check_put(step, put, &route)?;
-        route.note_destination(&mut checked.message.descriptor, since);
-        Ok(checked)
+        routing_handler!(self).check_put(step, put, &route)
     }
 
     /// The confirmation that a copy arrived, if the publisher asked for such.
@@ -443,6 +449,7 @@ impl CopyHandler<'_> {
             .as_ref()
             .map_or(me.as_str(), AsRef::as_ref);
         let mut descriptor = message.descriptor;
+        record_refusal(self.catalog, &mut descriptor, reason);
         let header = DeadLetterHeader::wrap(
             &mut descriptor,
             &message.header,

@@ -27,13 +27,13 @@ use crate::dead_letters::{DeadLetters, embedded_header, note_refusal, record_cha
 use crate::entry::{ROW_BYTES, new_entry};
 use crate::handlers::commit::{CommitRecord, commit_handler};
 use crate::handlers::messages::message_handler;
-use crate::handlers::routing::{Report, routing_handler, unless_closed};
+use crate::handlers::routing::{LastCheck, Report, routing_handler};
 use crate::jobs::Jobs;
 use crate::journal::Journal;
 use crate::queues::{Known, Queues};
-use crate::redefinitions::{Since, is_closed};
+use crate::redefinitions::{Since, has_putter};
 use crate::redistribution::Redistribution;
-use crate::routes::Routes;
+use crate::routes::{Routes, Wish};
 use crate::topics::Topics;
 use crate::transactions::Transactions;
 use placement::Pin;
@@ -119,29 +119,19 @@ impl PutHandler<'_> {
         if wish.has_travelled && self.is_from_member(connection) {
             (wish.is_accepted, wish.was_enabled) = (true, self.catalog.acts_as_one());
         }
-        let mut route = routing_handler!(self).route(&qmgr, &name, &wish);
+        let last = (&put.descriptor, last_check(&put.descriptor, &wish));
+        let mut route = routing_handler!(self).route(&qmgr, (&name, &wish), last, step.now);
         // The member that the handle was bound to has left. Frameworks cache JMS producers, and never open them again.
         if matches!(&route, Err(why) if why.reason == ReasonCode::OBJECT_CHANGED)
             && self.connections.is_jms(connection)
         {
             wish.place = None;
-            route = routing_handler!(self).route(&qmgr, &name, &wish);
+            route = routing_handler!(self).route(&qmgr, (&name, &wish), last, step.now);
         }
-        // Each put through a handle resolves its name again.
-        let opened = self.connections.opened(connection, &put.object);
-        let is_as_opened = |queue| route.as_ref().is_ok_and(|it| it.local_id() == Some(queue));
-        let since = opened
-            .filter(|(_, queue)| !queue.is_some_and(is_as_opened))
-            .map(|(time, _)| Since::exactly(time));
-        let is_closed = || is_closed(&qmgr, &put.descriptor, &name, since);
-        let mut route = match unless_closed(route, &name, is_closed) {
+        let mut route = match route {
             Ok(route) => route,
             Err(why) => return self.discard_if_late(step, connection, &put, why),
         };
-        // Another member's message has a note of its own, if it needs one.
-        let since =
-            (!wish.is_accepted).then(|| Since::around(opened.map_or(step.now, |(time, _)| time)));
-        let since = route.since(&qmgr, &put.descriptor, &name, since);
         let pin = Pin::of(self.connections, connection, &put, &name);
         drop(name);
         if let (Object::Handle(handle), Some(place)) = (&put.object, route.place.take()) {
@@ -171,8 +161,6 @@ impl PutHandler<'_> {
                 step.now,
             )?;
         let mut checked = routing_handler!(self).check_put(step, put, &route)?;
-        let since = since.or(overflows.then_some(Since::exactly(step.now)));
-        route.note_destination(&mut checked.message.descriptor, since);
         if overflows {
             room::mark_moving(&mut checked.message.descriptor);
         }
@@ -371,6 +359,16 @@ impl PutHandler<'_> {
         self.queues.count_put(queue, step.now);
         message_handler!(self).insert_shown(queue, sequence, entry, kept, position);
         position
+    }
+}
+
+fn last_check(descriptor: &MessageDescriptor, wish: &Wish) -> LastCheck {
+    match wish.opened {
+        Some((time, queue)) => LastCheck::AtOpen(time, queue),
+        None if !wish.is_accepted => LastCheck::Now,
+        // Another member's message records its check, if it needs one. Failed messages go where a definition says.
+        None if has_putter(descriptor) || descriptor.failure.is_some() => LastCheck::NotNeeded,
+        None => LastCheck::Earlier(Since::exactly(descriptor.put_time)),
     }
 }
 

@@ -64,7 +64,7 @@ impl PutHandler<'_> {
             && let Some(way) = self.queues.get(target.transmission_queue)
             && let Some(Queue::Local(way)) = qmgr.queues.get(way.name())
         {
-            route.redirect(way, target.queue_manager);
+            route.redirect(way, target.queue_manager, now);
             return Ok(true);
         }
         Ok(false)

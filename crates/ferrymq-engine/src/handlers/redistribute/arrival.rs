@@ -19,7 +19,7 @@ use crate::catalog::{Catalog, ID_BIT};
 use crate::entry::{Member, ROW_BYTES};
 use crate::handlers::commit::commit_handler;
 use crate::limits::MOVE_STALL;
-use crate::redefinitions::is_closed;
+use crate::redefinitions::{Since, is_closed};
 use crate::redistribution::Wish;
 use crate::redistribution::transit::DeliveryState;
 
@@ -108,10 +108,11 @@ impl RedistributeHandler<'_> {
         let is_uniform = |m: &Arc<ClusterMember>| {
             m.is_local && m.cluster == cluster && *m.channel_name() == receiver.row.channel
         };
+        let since = Since::recorded(&put.descriptor.properties, &name.queue);
         let is_move = name.queue_manager.as_ref() == Some(&qmgr.attributes.name)
             && qmgr.clusters.members.iter().any(is_uniform)
             && qmgr.clusters.ways.contains_key(&receiver.row.sender_name)
-            && !is_closed(qmgr, &put.descriptor, name, None);
+            && !is_closed(self.catalog, &put.descriptor, name, since);
         let queue = self.catalog.local(&name.queue).ok().filter(|_| is_move)?;
         Some((put.syncpoint?, queue))
     }

@@ -1,5 +1,6 @@
 //! Resolves where a message goes and checks that the queue accepts it. Nothing is put here.
 
+mod authority;
 mod destinations;
 mod members;
 mod reports;
@@ -21,12 +22,13 @@ use crate::bodies::Bodies;
 use crate::catalog::Catalog;
 use crate::journal::Journal;
 use crate::queues::Queues;
-use crate::redefinitions::is_shared;
+use crate::redefinitions::{Since, is_shared, presume_putter, record_destination};
 use crate::routes::{NOT_FIXED, Resolved, Routes, Wish};
 use crate::topics::is_managed;
 
+pub(crate) use authority::LastCheck;
 pub(crate) use destinations::{Destination, on_its_way, on_way_as_dead};
-pub(crate) use members::{admit_shared_topic, unless_closed};
+pub(crate) use members::admit_shared_topic;
 pub use reports::{REPORT_DATA_LENGTH, report_about};
 pub(crate) use reports::{Report, beside_original, report_bytes_max};
 
@@ -70,6 +72,8 @@ pub(crate) struct Route<'a> {
     is_accepted: bool,
     /// It is a report's, which a full disk does not refuse.
     is_of_report: bool,
+    /// The next member checks the putter if the destination has been redefined since then.
+    since: Option<Since>,
 }
 
 impl<'a> Route<'a> {
@@ -93,6 +97,7 @@ impl<'a> Route<'a> {
             cap_expiry: queue.base.cap_expiry,
             is_accepted: wish.is_accepted,
             is_of_report: false,
+            since: None,
         })
     }
 
@@ -109,7 +114,8 @@ impl<'a> Route<'a> {
 }
 
 impl RoutingHandler<'_> {
-    pub(crate) fn route<'a>(
+    /// Where a message without a putter leads.
+    pub(crate) fn resolve_route<'a>(
         &mut self,
         qmgr: &'a QueueManager,
         name: &ObjectName,
@@ -167,6 +173,7 @@ impl RoutingHandler<'_> {
             cap_expiry: caps.min(),
             is_accepted: wish.is_accepted,
             is_of_report: false,
+            since: None,
             default_priority: first.default_priority,
             default_persistence: first.default_persistence,
             is_fixed,
@@ -295,6 +302,9 @@ impl RoutingHandler<'_> {
             resolved_queue: String::new(),
             resolved_queue_manager: String::new(),
         };
+        if let Some(((queue, _), since)) = route.remote.as_ref().zip(route.since) {
+            record_destination(self.catalog, &mut descriptor, queue, since);
+        }
         let message = match &route.remote {
             None => Message {
                 descriptor,
@@ -376,6 +386,7 @@ pub(crate) fn with_transmission_header(
     step: &Step<'_>,
 ) -> Message {
     let mut outer = descriptor.clone();
+    presume_putter(catalog, &mut outer);
     catalog.set_destination(&mut outer.properties, queue);
     if outer.put_queue_manager.is_none() {
         outer.put_queue_manager = Some(catalog.qmgr().attributes.name.clone());

@@ -5,21 +5,20 @@
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use ferrymq_authority::Putter;
 use ferrymq_types::{
     AccountReason, ApplicationType, CorrelationId, DeadLetterHeader, Message, MessageDescriptor,
     MessageId, MessageType, ObjectId, Persistence, ReasonCode, ReportOptions, RequestedReport,
     Timestamp, TransmissionHeader,
 };
 
-use super::{Checked, RoutingHandler, unless_closed};
+use super::{Checked, LastCheck, RoutingHandler};
 use crate::api::{ObjectName, Put, Step};
 use crate::bodies::memory_bytes;
 use crate::catalog::Catalog;
 use crate::dead_letters::record_long_destination;
 use crate::entry::ROW_BYTES;
 use crate::journal::{Detail, Note, account_name};
-use crate::redefinitions::{is_closed, note_report};
+use crate::redefinitions::{Since, record_refusal, record_report};
 use crate::routes::Wish;
 
 /// Bytes of application data in a report `WITH_DATA`.
@@ -86,9 +85,7 @@ pub fn report_about(
     };
     descriptor.properties.remove_destination();
     descriptor.properties.clear_transit();
-    if Putter::of(&from.properties).is_some() {
-        note_report(from, &mut descriptor);
-    }
+    record_report(from, &mut descriptor);
     if !header.is_empty() || !body.is_empty() {
         descriptor.format.clone_from(&described.format);
         descriptor.encoding = described.encoding;
@@ -208,12 +205,14 @@ impl RoutingHandler<'_> {
             original.descriptor.reply_to_queue.as_str(),
             original.descriptor.reply_to_queue_manager.as_str(),
         );
-        let refusal = match self.report_to(step, &message, queue, queue_manager) {
+        let since = Since::for_reports(&original.descriptor);
+        let refusal = match self.report_to(step, &message, (queue, queue_manager), since) {
             Ok(checked) => return Some(checked),
             Err(reason) => reason,
         };
         let mut descriptor = message.descriptor;
         descriptor.properties.clear_transit();
+        record_refusal(self.catalog, &mut descriptor, refusal);
         let header = DeadLetterHeader::wrap(
             &mut descriptor,
             &message.header,
@@ -258,21 +257,17 @@ impl RoutingHandler<'_> {
         &mut self,
         step: &mut Step<'_>,
         message: &Message,
-        queue: &str,
-        queue_manager: &str,
+        (queue, queue_manager): (&str, &str),
+        since: Since,
     ) -> Result<Report, ReasonCode> {
         let name = ObjectName::parse(queue, queue_manager)?;
         let qmgr = Arc::clone(self.catalog.qmgr());
-        let route = self.route(&qmgr, &name, &Wish::default());
-        let is_closed = || is_closed(&qmgr, &message.descriptor, &name, None);
-        let mut route = unless_closed(route, &name, is_closed).map_err(|failure| failure.reason)?;
+        let last = (&message.descriptor, LastCheck::Earlier(since));
+        let route = self.route(&qmgr, (&name, &Wish::default()), last, step.now);
+        let mut route = route.map_err(|failure| failure.reason)?;
         route.is_of_report = true;
-        let since = route.since(&qmgr, &message.descriptor, &name, None);
         let checked = self.check_put(step, Put::passing_on(message, name), &route);
-        let Checked {
-            queue, mut message, ..
-        } = checked.map_err(|failure| failure.reason)?;
-        route.note_destination(&mut message.descriptor, since);
+        let Checked { queue, message, .. } = checked.map_err(|failure| failure.reason)?;
         self.bodies
             .check_memory(message.descriptor.persistence, memory_bytes(&message))?;
         Ok(Report::To {

@@ -133,12 +133,15 @@ impl SubscriptionHandler<'_> {
         let (number, after) = match found {
             Some(number) => {
                 self.check_resumed(connection, number, &wanted)?;
-                (number, Position::ZERO)
+                let owner = self.connections.user(connection).zip(putter);
+                let row = owner.and_then(|it| self.topics.record_owner(self.catalog, number, it));
+                let changes = Vec::from_iter(row.map(|it| Change::SetSubscription(Box::new(it))));
+                (number, self.journal.write_any(step, changes))
             }
             None if wanted.create => {
                 let (number, mut new) =
                     self.new_subscription(step, connection, &mut wanted, None)?;
-                new.putter = putter;
+                new.putter = putter.filter(|_| new.is_to_chosen_queue());
                 (number, self.add_subscription(step, number, new)?)
             }
             None => return Err(Failure::of(ReasonCode::NO_SUBSCRIPTION, &wanted.name)),

@@ -19,6 +19,7 @@ mod publications;
 mod queue_names;
 mod redefined_arrival;
 mod redefined_origin;
+mod redefined_reply;
 mod refiling;
 mod rejecting;
 mod resumption;

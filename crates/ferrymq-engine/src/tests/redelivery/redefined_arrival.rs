@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use ferrymq_objects::{Authority, AuthorityChecks, Entity, ObjectKind, Queue};
+use ferrymq_objects::{
+    AttributeValue, Authority, AuthorityChecks, Channel, Entity, ObjectKind, Queue,
+};
 use ferrymq_types::{DeadLetterHeader, ReasonCode, Timestamp};
 
 use super::exact_undo::operate;
@@ -11,7 +13,7 @@ use super::redefined_origin::{grant, putter};
 use crate::limits::POLLING_PERIOD;
 use crate::tests::cluster::Bench;
 use crate::tests::forwarding::deliver;
-use crate::tests::harness::{C1, alias, local, put, qmgr_name, queue_name, remote};
+use crate::tests::harness::{C1, alias, channel_name, local, put, qmgr_name, queue_name, remote};
 use crate::tests::redistribution::{bench, offer, pass, receive};
 use crate::{MoveTo, Object, ObjectName, OpenOptions, Readiness, Reply, Request};
 
@@ -23,6 +25,10 @@ enum Trip {
     OldHandle,
     Move,
     Retry,
+    /// Through a remote queue that is gone at the arrival.
+    RemoteQueue,
+    /// It left before putters were recorded.
+    Unrecorded,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -40,9 +46,19 @@ fn send(bench: &mut Bench, trip: Trip) -> Timestamp {
         queue_manager: Some(qmgr_name("QM2")),
     };
     let (mut message, mut checked) = (put("U", "x"), bench.w.now);
-    putter(&bench.w).record_in(&mut message.descriptor.properties);
+    if trip != Trip::Unrecorded {
+        putter(&bench.w).record_in(&mut message.descriptor.properties);
+    }
     match trip {
-        Trip::Put => message.object = Object::Named(name),
+        Trip::Put | Trip::Unrecorded => message.object = Object::Named(name),
+        Trip::RemoteQueue => {
+            let mut via = remote(901, "VIA");
+            (via.remote_name, via.remote_queue_manager) = (Some(name.queue), name.queue_manager);
+            via.transmission_queue = None;
+            let via = Queue::Remote(via);
+            (bench.w).alter(|qmgr| drop(qmgr.queues.insert(queue_name("VIA"), via)));
+            message.object = Object::Named(ObjectName::local(queue_name("VIA")));
+        }
         Trip::OldHandle => {
             let open = Request::Open {
                 name,
@@ -89,7 +105,15 @@ fn regression_an_arrival_needs_its_putters_authority_only_for_a_redefined_name()
         Change::Alias,
         Change::IncompleteRemote,
     ];
-    for trip in [Trip::Put, Trip::OldHandle, Trip::Move, Trip::Retry] {
+    let trips = [
+        Trip::Put,
+        Trip::OldHandle,
+        Trip::Move,
+        Trip::Retry,
+        Trip::RemoteQueue,
+        Trip::Unrecorded,
+    ];
+    for trip in trips {
         for (change, granted) in changes.iter().flat_map(|it| [(*it, "U"), (*it, "OTHER")]) {
             let bench = &mut bench();
             bench.define("QM1", ObjectKind::LocalQueue, "DLQ", &[]);
@@ -100,12 +124,25 @@ fn regression_an_arrival_needs_its_putters_authority_only_for_a_redefined_name()
             // This member plays the receiving one too.
             bench.w.alter(|qmgr| {
                 qmgr.attributes.authority_checks = AuthorityChecks::Enabled;
-                grant(
-                    qmgr,
-                    granted,
-                    Entity::Group("Payments".into()),
-                    &[Authority::Put],
-                );
+                qmgr.queues.remove(&queue_name("VIA"));
+                let Some(Channel::ClusterReceiver(channel)) =
+                    qmgr.channels.get_mut(&channel_name("TO.QM1"))
+                else {
+                    panic!("TO.QM1 is a cluster receiver");
+                };
+                let automatic = AttributeValue::Word("YES".into());
+                channel
+                    .sender
+                    .base
+                    .kept
+                    .insert("UNIFORM", automatic)
+                    .unwrap();
+                let entity = if trip == Trip::Unrecorded {
+                    Entity::Principal("app".into())
+                } else {
+                    Entity::Group("Payments".into())
+                };
+                grant(qmgr, granted, entity, &[Authority::Put]);
                 let (mut new, mut other) = (local(900, "U"), alias(900, "U", "DLQ"));
                 let mut incomplete = remote(900, "U");
                 incomplete.transmission_queue = Some(queue_name("MISSING"));
@@ -120,9 +157,12 @@ fn regression_an_arrival_needs_its_putters_authority_only_for_a_redefined_name()
             });
             let mut arriving = put("U", "x");
             arriving.descriptor.properties = sent.descriptor.properties.clone();
+            arriving.descriptor.put_time = sent.descriptor.put_time;
+            arriving.descriptor.user_identifier = "app".into();
             arriving
                 .descriptor
                 .set_placement(sent.descriptor.placement());
+            arriving.descriptor.add_hop();
             let expected = match change {
                 Change::Nothing => Ok(()),
                 _ if granted == "OTHER" => Err(ReasonCode::NOT_AUTHORIZED),

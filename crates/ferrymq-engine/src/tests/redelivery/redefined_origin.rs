@@ -15,7 +15,7 @@ use super::stored_fields::{bind_as, guarded};
 use super::subscribers::{TOPIC, failed, subscribe};
 use super::*;
 use crate::tests::handles::opened;
-use crate::tests::harness::{alias, channel_name, local, qmgr_name, remote};
+use crate::tests::harness::{alias, channel_name, local, remote};
 use crate::{Context, DeadLetterRequest, MoveTo, Object};
 
 /// What a descriptor holds of the user `payments-service`.
@@ -183,7 +183,7 @@ pub(super) fn putter(w: &World) -> Putter {
 }
 
 /// Defines `OUT` with this time, and lets `Payments` put to `granted`.
-fn define_out(w: &mut World, time: Timestamp, granted: &str) {
+pub(super) fn define_out(w: &mut World, time: Timestamp, granted: &str) {
     w.alter(|qmgr| {
         let mut queue = local(900, "OUT");
         queue.created = time;
@@ -230,7 +230,7 @@ fn a_report_needs_its_putters_authority_whatever_the_put_time_says() {
         message.descriptor.put_time = w.now.saturating_add(Duration::from_hours(1));
         message.descriptor.report = ReportOptions::from_bits(COD);
         message.descriptor.reply_to_queue = "OUT".into();
-        putter(w).record_put(&w.qmgr, &mut message.descriptor);
+        putter(w).record_put(&w.qmgr, &mut message.descriptor, w.now);
         w.done_put(C1, Request::Put(Box::new(message)));
         w.get(get("A"));
 
@@ -255,13 +255,13 @@ fn regression_the_time_in_an_applications_own_header_does_not_spare_its_retry() 
         let future = w.now.saturating_add(Duration::from_hours(1));
         let header = DeadLetterHeader::wrap(d, &message.header, full, "OUT", "QM1", "app", future);
         message.body = [header, message.body].concat().into();
-        putter(w).record_put(&w.qmgr, d);
+        putter(w).record_put(&w.qmgr, d, w.now);
         if is_copy {
             let subscriber = User {
                 administrator: true,
                 ..User::default()
             };
-            Putter::new(&w.qmgr, &subscriber).record_as_subscriber(&mut d.properties);
+            Putter::new(&w.qmgr, &subscriber).record_as_subscriber(d);
         }
         w.done_put(C1, Request::Put(Box::new(message)));
         define_out(w, w.now.saturating_add(SECOND), granted);
@@ -293,50 +293,6 @@ fn regression_a_handle_follows_its_alias_to_another_queue_only_with_authority() 
         let result = w.answer(C1, Request::Put(Box::new(message))).1;
         let expected = (is_replaced && granted == "OTHER").then_some(ReasonCode::NOT_AUTHORIZED);
         assert_eq!(result.err().map(|it| it.reason), expected);
-    }
-}
-
-#[test]
-fn a_channels_report_goes_to_a_newer_closed_queue_manager_only_if_its_message_came_from_there() {
-    const COD: u32 = 0x800;
-    // The group's record for the queue manager behind `XQ`, or else for another.
-    let records: [(_, &[_]); 3] = [
-        ("XQ", &[Authority::Put]),
-        ("XQ", &[]),
-        ("QM3", &[Authority::Put]),
-    ];
-    for (index, (profile, allowed)) in records.into_iter().enumerate() {
-        for origin in ["XQ", "QM0"] {
-            let w = &mut guarded(13);
-            let mut message = put("A", "x");
-            let d = &mut message.descriptor;
-            (d.report, d.put_queue_manager) =
-                (ReportOptions::from_bits(COD), Some(qmgr_name(origin)));
-            (d.reply_to_queue, d.reply_to_queue_manager) = ("REPLY".into(), "XQ".into());
-            let channel_user = User {
-                name: "mca".into(),
-                ..User::default()
-            };
-            Putter::relying_on_receivers(&w.qmgr, &channel_user).record_put(&w.qmgr, d);
-            w.put(message);
-            let later = w.now.saturating_add(SECOND);
-            w.alter_local("XQ", |queue| queue.created = later);
-            w.alter(|qmgr| {
-                let profile = AuthorityProfile::new(AuthorityObject::RemoteQueueManager, profile);
-                let records = qmgr.authorities.entry(profile.unwrap()).or_default();
-                records.insert(
-                    Entity::Group("Applications".into()),
-                    allowed.iter().copied().collect(),
-                );
-            });
-            w.get(get("A"));
-            let is_sent = index == 0 || origin == "XQ";
-            assert_eq!(
-                [w.depth("XQ"), w.depth("DLQ")],
-                [is_sent, !is_sent].map(u64::from),
-                "{index} {origin}"
-            );
-        }
     }
 }
 

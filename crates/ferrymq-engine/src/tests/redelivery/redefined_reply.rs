@@ -1,0 +1,152 @@
+//! A reply-to queue is redefined between a put and its report.
+
+use ferrymq_authority::{Putter, User};
+use ferrymq_objects::{
+    Authority, AuthorityObject, AuthorityProfile, DefinitionType, Entity, Queue,
+};
+
+use super::exact_undo::operate;
+use super::moves::request;
+use super::redefined_origin::{define_out, grant, putter};
+use super::stored_fields::guarded;
+use super::*;
+use crate::tests::harness::{qmgr_name, remote};
+use crate::{Context, MoveTo, Put};
+
+/// A put to `A` that requests a delivery report.
+fn asking(w: &World, (queue, queue_manager): (&str, &str)) -> Put {
+    let mut message = put("A", "x");
+    message.context = Context::SetAll;
+    let d = &mut message.descriptor;
+    (d.report, d.put_time) = (ReportOptions::from_bits(0x800), w.now);
+    (d.reply_to_queue, d.reply_to_queue_manager) = (queue.into(), queue_manager.into());
+    d.user_identifier = "app".into();
+    message
+}
+
+/// Gets the message. If its report is refused, so is the retry, until `allow` has run.
+#[track_caller]
+fn is_delivered(w: &mut World, queue: &str, allow: impl FnOnce(&mut World)) -> bool {
+    w.get(get("A"));
+    let is_delivered = w.depth(queue) == 1;
+    if !is_delivered {
+        w.crash();
+        assert_eq!(operate(w, request("DLQ", MoveTo::Origin), 1, None), 0);
+        allow(w);
+        assert_eq!(operate(w, request("DLQ", MoveTo::Origin), 2, None), 1);
+    }
+    assert_eq!([w.depth(queue), w.depth("DLQ")], [1, 0]);
+    is_delivered
+}
+
+fn allow(entity: Entity) -> impl FnOnce(&mut World) {
+    |w| w.alter(|qmgr| grant(qmgr, "OUT", entity, &[Authority::Put]))
+}
+
+fn payments() -> Entity {
+    Entity::Group("Payments".into())
+}
+
+#[test]
+fn regression_a_reply_to_alias_covers_a_new_queue_only_while_it_leads_there_and_is_granted() {
+    for is_new in [false, true] {
+        for (target, granted) in [("OUT", "REPLY"), ("OUT", "OTHER"), ("B", "REPLY")] {
+            let w = &mut guarded(13);
+            let point = |w: &mut World, target| {
+                let mut alias = remote(902, "REPLY");
+                alias.remote_name = Some(queue_name(target));
+                alias.remote_queue_manager = None;
+                w.alter(|qmgr| {
+                    drop(
+                        qmgr.queues
+                            .insert(queue_name("REPLY"), Queue::Remote(alias)),
+                    )
+                });
+            };
+            point(w, "OUT");
+            let mut message = asking(w, ("REPLY", ""));
+            putter(w).record_put(&w.qmgr, &mut message.descriptor, w.now);
+            // The check does not rely on it.
+            message.descriptor.put_time = w.now.saturating_add(Duration::from_hours(1));
+            w.put(message);
+            point(w, target);
+            define_out(w, w.now.saturating_add(SECOND * u32::from(is_new)), granted);
+            assert_eq!(
+                is_delivered(w, "OUT", allow(payments())),
+                !is_new || (target, granted) == ("OUT", "REPLY"),
+                "{is_new} {target} {granted}"
+            );
+        }
+    }
+}
+
+#[test]
+fn regression_the_report_of_a_message_without_a_putter_does_not_enter_a_new_closed_queue() {
+    for is_new in [false, true] {
+        let w = &mut guarded(12);
+        let mut message = asking(w, ("OUT", ""));
+        putter(w).record_put(&w.qmgr, &mut message.descriptor, w.now);
+        w.put(message);
+        w.command_version = 13;
+        define_out(w, w.now.saturating_add(SECOND * u32::from(is_new)), "OUT");
+        let allow = allow(Entity::Principal("app".into()));
+        assert_eq!(is_delivered(w, "OUT", allow), !is_new);
+    }
+}
+
+#[test]
+fn regression_a_permanent_dynamic_queue_counts_if_it_was_created_after_the_put() {
+    for is_new in [false, true] {
+        let w = &mut guarded(13);
+        let mut message = asking(w, ("OUT", ""));
+        putter(w).record_put(&w.qmgr, &mut message.descriptor, w.now);
+        w.put(message);
+        define_out(w, w.now.saturating_add(SECOND * u32::from(is_new)), "OTHER");
+        w.alter_local("OUT", |it| {
+            it.definition_type = DefinitionType::PermanentDynamic
+        });
+        assert_eq!(is_delivered(w, "OUT", allow(payments())), !is_new);
+    }
+}
+
+#[test]
+fn regression_a_relayed_message_reports_to_a_new_third_queue_manager_with_its_putters_authority() {
+    let allow = |entity: Entity| {
+        move |w: &mut World| {
+            let profile = AuthorityProfile::new(AuthorityObject::RemoteQueueManager, "XQ");
+            w.alter(|qmgr| {
+                let records = qmgr.authorities.entry(profile.unwrap()).or_default();
+                records.insert(entity, [Authority::Put].into());
+            });
+        }
+    };
+    for case in 0..16 {
+        let [is_new, returns, has_putter, is_granted] = [1, 2, 4, 8].map(|it| case & it != 0);
+        let w = &mut guarded(13);
+        let mut message = asking(w, ("REPLY", "XQ"));
+        let d = &mut message.descriptor;
+        d.put_queue_manager = Some(qmgr_name(if returns { "XQ" } else { "QM0" }));
+        if has_putter {
+            putter(w).record_put(&w.qmgr, d, w.now);
+        }
+        let channel_user = User {
+            name: "mca".into(),
+            ..User::default()
+        };
+        Putter::new(&w.qmgr, &channel_user).record_relay(&w.qmgr, d, w.now);
+        w.put(message);
+        let created = w.now.saturating_add(SECOND * u32::from(is_new));
+        w.alter_local("XQ", |queue| queue.created = created);
+        allow(Entity::Principal("mca".into()))(w);
+        let entity = if has_putter {
+            payments()
+        } else {
+            Entity::Principal("app".into())
+        };
+        if is_granted {
+            allow(entity.clone())(w);
+        }
+        let expected = !is_new || returns || is_granted;
+        assert_eq!(is_delivered(w, "XQ", allow(entity)), expected, "{case}");
+    }
+}
