@@ -89,13 +89,15 @@ impl IndirectRoutes {
         let own = &*self.own;
         let sent_to = real_name(&route.owner, route.queue_manager.as_ref());
         let (end, wanted) = (real_name(own, Some(sent_to)), real_name(own, queue_manager));
-        let is_member = |name: &QueueManagerName| {
-            let mut all = self.members.iter().chain([&self.own]);
-            all.any(|it| it.attributes.name == *name)
-        };
         let is_one_queue = own.queue(queue).is_some_and(|it| it.base().is_shared())
             || route.queue_manager.is_none() && own.clusters.queues.contains_key(queue);
-        end == wanted || is_one_queue && is_member(end) && is_member(wanted)
+        end == wanted || is_one_queue && self.is_member(end) && self.is_member(wanted)
+    }
+
+    /// Whether it is this queue manager, or another of its uniform cluster.
+    pub(crate) fn is_member(&self, name: &QueueManagerName) -> bool {
+        let mut all = self.members.iter().chain([&self.own]);
+        all.any(|it| it.attributes.name == *name)
     }
 
     fn index(&self) -> BTreeMap<QueueName, Vec<Route>> {
@@ -109,9 +111,11 @@ impl IndirectRoutes {
                     queue_manager: queue_manager.cloned(),
                 });
             };
+            let is_private = |name| owner.queue(name).is_some_and(|it| !it.base().is_shared());
             for queue in owner.queues.values() {
+                // A shared definition is indexed once, unless it leads to one that only this member has.
                 if let Some(target) = target_of(owner, queue)
-                    && (is_own || !queue.base().is_shared())
+                    && (is_own || !queue.base().is_shared() || is_private(target.0))
                 {
                     add(Start::Queue(queue.base().name.clone()), target);
                 }
@@ -148,7 +152,7 @@ fn target_of<'a>(owner: &QueueManager, queue: &'a Queue) -> Option<Addressed<'a>
 }
 
 /// The queue manager that a name means after a queue manager alias.
-fn real_name<'a>(
+pub(crate) fn real_name<'a>(
     objects: &'a QueueManager,
     name: Option<&'a QueueManagerName>,
 ) -> &'a QueueManagerName {
@@ -164,18 +168,73 @@ fn real_name<'a>(
     }
 }
 
-/// The topic objects above a subscription's topic, and those that its final wildcard covers.
+/// The topic objects that decide about the topics on which a publication can reach a subscription.
 fn topics_of(tree: &TopicTree, terms: &SubscriptionTerms) -> Vec<ObjectName> {
-    let topic = terms.topic.as_str();
-    let prefix = match terms.schema {
-        WildcardSchema::Topic => topic
-            .strip_suffix('#')
-            .filter(|it| it.is_empty() || it.ends_with('/')),
-        WildcardSchema::Character => topic.strip_suffix('*').filter(|it| !it.ends_with('%')),
+    let pattern = terms.topic.as_str();
+    let is_wildcard = |level: &str| match terms.schema {
+        WildcardSchema::Topic => level == "#" || level == "+",
+        WildcardSchema::Character => level.contains(['*', '?']),
     };
-    let below = (tree.topics()).filter(|it| prefix.is_some_and(|prefix| it.starts_with(prefix)));
-    let below = below.filter_map(|it| tree.object_at(it));
-    let mut objects = topic_objects(tree, topic);
-    objects.extend(below.map(|name| (AuthorityObject::Topic, name.to_owned())));
-    objects
+    let levels_named = pattern.split('/').take_while(|it| !is_wildcard(it)).count();
+    let below = tree.topics().filter(|topic| {
+        topic.split('/').count() > levels_named
+            && tree.levels_blocked(topic) <= levels_named
+            && begins_a_match(topic, pattern, terms.schema)
+    });
+    let topics = below.chain([pattern]);
+    let enabled = topics.filter(|it| tree.attributes(it).publish == Enabled::Yes);
+    enabled.flat_map(|it| topic_objects(tree, it)).collect()
+}
+
+/// Whether a pattern matches `topic` or one below it. Of character wildcards, only a first `*` counts.
+fn begins_a_match(topic: &str, pattern: &str, schema: WildcardSchema) -> bool {
+    if schema == WildcardSchema::Character {
+        let prefix = pattern.split_once('*').map(|it| it.0);
+        return prefix.is_some_and(|it| !it.contains(['?', '%']) && topic.starts_with(it));
+    }
+    let mut wanted = pattern.split('/');
+    for level in topic.split('/') {
+        match wanted.next() {
+            Some("#") => break,
+            Some(it) if it == "+" || it == level => {}
+            Some(_) | None => return false,
+        }
+    }
+    true
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_topic_begins_a_match_if_the_pattern_matches_it_or_one_below() {
+        let cases = [
+            ("news/#", ["news/eu", "news/eu/a"], ["sport/eu", "newsy/eu"]),
+            ("news/+", ["news/eu", "news"], ["news/eu/a", "sport/eu"]),
+            (
+                "+/eu/a",
+                ["news/eu", "news/eu/a"],
+                ["news/us", "news/eu/a/b"],
+            ),
+            (
+                "news/e*x",
+                ["news/eu", "news/eu/a"],
+                ["news/us", "sport/eu"],
+            ),
+        ];
+        for (pattern, matching, others) in cases {
+            let schema = if pattern.contains('*') {
+                WildcardSchema::Character
+            } else {
+                WildcardSchema::Topic
+            };
+            let matches = |topic| begins_a_match(topic, pattern, schema);
+            assert_eq!(
+                (matching.map(matches), others.map(matches)),
+                ([true; 2], [false; 2]),
+                "{pattern}"
+            );
+        }
+    }
 }

@@ -61,10 +61,7 @@ fn regression_another_members_definition_covers_a_redefined_target_only_while_it
     ours.mqsc(2, "STOP CHANNEL(UC.QM1)");
     let cases = [
         ("KEPT", "ALTER QREMOTE(VIA.KEPT) DESCR('Changed')"),
-        (
-            "ALIASED",
-            "DEFINE QALIAS(A) UNIFORM(NO) TARGET(VIA.ALIASED)",
-        ),
+        ("ALIASED", "DEFINE QALIAS(A) TARGET(VIA.ALIASED)"),
         ("DELETED", "DELETE QREMOTE(VIA.DELETED)"),
         ("MOVED", "ALTER QREMOTE(VIA.MOVED) RNAME(ORDERS)"),
         ("CLOSED", ""),

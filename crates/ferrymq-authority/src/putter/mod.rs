@@ -9,9 +9,9 @@ use ferrymq_types::{
     Timestamp,
 };
 
-use crate::indirect_routes::IndirectRoutes;
+use crate::indirect_routes::{IndirectRoutes, real_name};
 use crate::rights::{ObjectName, User, check, is_open_to_all, opened};
-use crate::routes::{Addressed, is_checked_there};
+use crate::routes::{Addressed, PUBLICATIONS};
 use record::{BYTES_MAX, Flag, Record, decode, encode, push_name};
 
 const KEY: InternalProperty = InternalProperty::Putter;
@@ -66,7 +66,7 @@ impl Putter {
         Self::from_records(own.with(Flag::CutName, is_cut), None)
     }
 
-    /// The recorded putter. A message that was imported, or put before command version 13 or without authority records, has none.
+    /// The recorded putter. A message that was put before command version 13 or without authority records, has none.
     #[must_use]
     pub fn recorded(properties: &Properties) -> Option<Self> {
         properties.internal(KEY).map(|_| Self(properties.clone()))
@@ -142,11 +142,10 @@ impl Putter {
         descriptor: &mut MessageDescriptor,
         now: Timestamp,
     ) {
+        // A queue manager alias may be local now, and lead to a partner later.
         let leaves = descriptor.report.wants_any()
-            && QueueName::new(&descriptor.reply_to_queue).is_ok_and(|queue| {
-                QueueManagerName::new(&descriptor.reply_to_queue_manager)
-                    .is_ok_and(|there| is_checked_there(objects, &queue, &there))
-            });
+            && QueueManagerName::new(&descriptor.reply_to_queue_manager)
+                .is_ok_and(|it| it != objects.attributes.name && !objects.is_uniform_peer(&it));
         let before = leaves.then(|| Self::of(descriptor));
         self.record_put(objects, descriptor, now);
         let Some(before) = before else { return };
@@ -208,7 +207,12 @@ impl Putter {
     /// the check was another queue manager's or is not recorded.
     #[must_use]
     pub fn named_reply_queue(&self) -> bool {
-        !self.own().has(Flag::IndirectReports) && !self.is_presumed()
+        let others = [
+            Flag::IndirectReports,
+            Flag::ReturningReports,
+            Flag::Presumed,
+        ];
+        !others.into_iter().any(|it| self.own().has(it))
     }
 
     /// When it put a message that requests reports. An application can set `PutTime`.
@@ -248,7 +252,8 @@ impl Putter {
         };
         let (queue, queue_manager) = name;
         if own.has(Flag::ReturningReports)
-            && queue_manager.is_some_and(|it| is_checked_there(objects, queue, it))
+            && queue.as_str() != PUBLICATIONS
+            && !routes.is_member(real_name(objects, queue_manager))
         {
             return true;
         }

@@ -2,7 +2,8 @@
 
 use ferrymq_authority::{Putter, User};
 use ferrymq_objects::{
-    Authority, AuthorityObject, AuthorityProfile, DefinitionType, Entity, Queue,
+    Authority, AuthorityChecks, AuthorityObject, AuthorityProfile, DefinitionType, Entity, Queue,
+    QueueManager,
 };
 
 use super::exact_undo::operate;
@@ -11,7 +12,7 @@ use super::redefined_origin::{define_out, grant, putter};
 use super::stored_fields::guarded;
 use super::*;
 use crate::tests::harness::{qmgr_name, remote};
-use crate::{Context, MoveTo, Put};
+use crate::{ClientRequest, Context, MoveTo, Object, Put};
 
 /// A put to `A` that requests a delivery report.
 fn asking(w: &World, (queue, queue_manager): (&str, &str)) -> Put {
@@ -120,8 +121,9 @@ fn regression_a_relayed_message_reports_to_a_new_third_queue_manager_with_its_pu
             });
         }
     };
-    for case in 0..16 {
-        let [is_new, returns, has_putter, is_granted] = [1, 2, 4, 8].map(|it| case & it != 0);
+    for case in 0..32 {
+        let [is_new, returns, has_putter, is_granted, was_local] =
+            [1, 2, 4, 8, 16].map(|it| case & it != 0);
         let w = &mut guarded(13);
         let mut message = asking(w, ("REPLY", "XQ"));
         let d = &mut message.descriptor;
@@ -133,7 +135,13 @@ fn regression_a_relayed_message_reports_to_a_new_third_queue_manager_with_its_pu
             name: "mca".into(),
             ..User::default()
         };
-        Putter::new(&w.qmgr, &channel_user).record_relay(&w.qmgr, d, w.now);
+        let mut at_arrival = QueueManager::clone(&w.qmgr);
+        if was_local {
+            let mut alias = remote(902, "XQ");
+            (alias.remote_name, alias.remote_queue_manager) = (None, Some(qmgr_name("QM1")));
+            (at_arrival.queues).insert(queue_name("XQ"), Queue::Remote(alias));
+        }
+        Putter::new(&at_arrival, &channel_user).record_relay(&at_arrival, d, w.now);
         w.put(message);
         let created = w.now.saturating_add(SECOND * u32::from(is_new));
         w.alter_local("XQ", |queue| queue.created = created);
@@ -148,5 +156,37 @@ fn regression_a_relayed_message_reports_to_a_new_third_queue_manager_with_its_pu
         }
         let expected = !is_new || returns || is_granted;
         assert_eq!(is_delivered(w, "XQ", allow(entity)), expected, "{case}");
+    }
+}
+
+#[test]
+fn regression_a_returning_report_passes_through_another_member_unless_its_name_now_ends_there() {
+    for (real_name, is_sent) in [("FAR", true), ("QM2", false)] {
+        let w = &mut crate::tests::redistribution::bench().w;
+        let peers = Vec::from_iter(w.qmgr.uniform_peers().cloned());
+        let way = &peers[0].channel.transmission_queue;
+        let mut member = QueueManager::clone(&w.qmgr);
+        member.attributes.name = qmgr_name("QM2");
+        w.done(
+            C1,
+            Request::Client(ClientRequest::SetMembers(vec![member.into()])),
+        );
+        let mut message = asking(w, ("REPLY", "FAR"));
+        message.object = Object::Named(ObjectName::local(queue_name("U")));
+        let d = &mut message.descriptor;
+        d.put_queue_manager = Some(qmgr_name("FAR"));
+        putter(w).record_relay(&w.qmgr, d, w.now);
+        w.put(message);
+
+        let mut alias = remote(902, "FAR");
+        (alias.remote_name, alias.remote_queue_manager) = (None, Some(qmgr_name(real_name)));
+        alias.transmission_queue = Some(way.clone());
+        alias.base.altered = w.now.saturating_add(SECOND);
+        w.alter(|qmgr| {
+            qmgr.attributes.authority_checks = AuthorityChecks::Enabled;
+            qmgr.queues.insert(queue_name("FAR"), Queue::Remote(alias));
+        });
+        w.get(get("U"));
+        assert_eq!(w.depth(way.as_str()), u64::from(is_sent), "{real_name}");
     }
 }
