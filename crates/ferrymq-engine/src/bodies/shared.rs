@@ -27,7 +27,7 @@ impl Bodies {
     }
 
     /// One more message names a stored body. Recovery does not count the message whose own id it has, so that one must go in the
-    /// same write set.
+    /// same write set, or belong to a prepared branch.
     pub(crate) fn add_reference(&mut self, body: BodyId) {
         let shared = self.shared_bodies.entry(body).or_insert(Shared {
             messages: 1,
@@ -36,7 +36,7 @@ impl Bodies {
         shared.messages = shared.messages.saturating_add(1);
     }
 
-    /// A stored message names a body that is not its own.
+    /// A stored message names a body that others may name too.
     pub(crate) fn recover_reference(&mut self, body: BodyId) {
         if self.recovered_bodies.get(body).is_none() {
             return self.recovered_bodies.insert(body, ());

@@ -211,6 +211,19 @@ impl EngineBuilder {
                 .branches_mut()
                 .recover(&mut engine.queues, sequence, record);
         }
+        // A prepared get may share its own body with its report.
+        for (at, locked) in engine
+            .transactions
+            .branches()
+            .units()
+            .flat_map(|it| it.gets.iter())
+        {
+            if let Some(entry) = engine.queues.entry(locked.queue, at)
+                && entry.body.get() == at.get()
+            {
+                engine.bodies.recover_reference(entry.body);
+            }
+        }
         let is_free = |queue, at| {
             engine
                 .queues

@@ -114,21 +114,9 @@ impl CommitHandler<'_> {
             .unit_ended(unit.connection, &unit.moved_handles, id, true);
         let destination = unit.puts.first().map(|(queue, _)| *queue);
         // A report of a delivery is put by what delivers.
-        for (sequence, locked) in unit.gets.iter() {
-            let Some(report) = locked.report else {
-                continue;
-            };
-            unit.puts.push((report.queue, report.sequence));
-            // It takes over the stored body, so that draining a full disk needs no room for data.
-            let original = self.queues.entry(locked.queue, sequence);
-            if let Some(body) = report
-                .body
-                .filter(|it| original.is_some_and(|entry| entry.body == *it))
-                && self.queues.set_body(report.queue, report.sequence, body)
-            {
-                self.bodies.add_reference(body);
-            }
-        }
+        let reports = unit.gets.values().filter_map(|locked| locked.report);
+        unit.puts.extend(reports.map(|r| (r.queue, r.sequence)));
+        self.share_report_bodies(&unit);
         // A row and a body for each message, and the outcome.
         let messages = unit.puts.len().saturating_add(unit.gets.len());
         let mut changes = Vec::with_capacity(messages.saturating_mul(2).saturating_add(2));
@@ -204,6 +192,19 @@ impl CommitHandler<'_> {
                 .remember_outcome(row, after, position > Position::ZERO, producer);
         }
         after
+    }
+
+    /// Lets each delivery report use the stored body of its message, so that draining a full disk needs no room for data.
+    pub(crate) fn share_report_bodies(&mut self, unit: &UnitOfWork) {
+        for (sequence, locked) in unit.gets.iter() {
+            if let Some(report) = locked.report
+                && let Some(body) = report.body
+                && (self.queues.entry(locked.queue, sequence)).is_some_and(|it| it.body == body)
+                && self.queues.set_body(report.queue, report.sequence, body)
+            {
+                self.bodies.add_reference(body);
+            }
+        }
     }
 
     /// Adds the rows and bodies of the persistent puts.

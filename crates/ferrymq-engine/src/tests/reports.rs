@@ -2,13 +2,15 @@
 
 use std::time::Duration;
 
+use ferrymq_objects::{ExpiryAction, RedeliveryPattern, RedeliveryPolicy};
 use ferrymq_types::{
     AccountReason, BodyId, CorrelationId, DeadLetterHeader, Message, MessageDescriptor,
     MessageType, Persistence, Priority, ReasonCode, ReportOptions,
 };
 
+use super::branches::{end, prepare};
 use super::harness::{C1, C2, World, get, named, put, put_np, unit};
-use crate::{Event, Get, Input, Put, Request, Settlement};
+use crate::{BranchEnd, Event, Get, Input, Put, Request, Settlement};
 
 const COA: u32 = 0x100;
 const COD: u32 = 0x800;
@@ -353,6 +355,62 @@ fn report_expiration_of_a_message_on_its_way_has_the_applications_data() {
 
 fn stored_bodies(w: &World) -> Vec<BodyId> {
     w.rows.bodies.keys().copied().collect()
+}
+
+#[test]
+fn regression_a_prepared_report_shares_the_body_of_its_message_through_every_restart() {
+    for case in 0..8 {
+        let [commits, crashes_before, crashes_after] = [1, 2, 4].map(|it| case & it != 0);
+        let mut w = World::new();
+        w.put(asking(COD * WITH_FULL_DATA, "data"));
+        let stored = stored_bodies(&w);
+        w.begin(C1, unit(1));
+        w.get_in("A", unit(1));
+        w.done(C1, prepare(1));
+        assert_eq!(w.rows.bodies.values().filter(|it| *it == "data").count(), 1);
+        if crashes_before {
+            w.crash();
+        }
+        let outcome = if commits {
+            BranchEnd::Commit
+        } else {
+            BranchEnd::BackOut(None)
+        };
+        w.done(C1, end(1, outcome));
+        if crashes_after {
+            w.crash();
+        }
+        assert_eq!(stored_bodies(&w), stored, "{case}");
+        if !commits {
+            assert_eq!(w.depth("B"), 0);
+            assert_eq!(w.get_text("A"), "data");
+        }
+        assert_eq!(w.get_text("B"), "data");
+        assert_eq!(stored_bodies(&w), [], "{case}");
+    }
+}
+
+#[test]
+fn regression_on_a_full_disk_an_expiry_on_a_transmission_queue_never_stores_its_data_twice() {
+    for (pattern, length) in [(">", 100), ("OTHER", 200)] {
+        let mut w = World::new();
+        let pattern = RedeliveryPattern::new(pattern).unwrap();
+        let policy = RedeliveryPolicy {
+            expiry_action: Some(ExpiryAction::DeadLetter),
+            ..RedeliveryPolicy::empty(pattern.clone())
+        };
+        w.alter(|qmgr| drop(qmgr.redelivery.insert(pattern, policy)));
+        let mut p = asking(EXPIRATION * WITH_FULL_DATA, &"x".repeat(200));
+        p.object = named("R");
+        p.descriptor.expires_at = w.until(Duration::from_secs(1));
+        w.put(p);
+        w.input(Input::SpaceChanged {
+            puts_allowed: false,
+        });
+        w.pass(Duration::from_secs(2));
+        assert_eq!(w.browse_texts("B").concat().len(), length);
+        assert_eq!(stored_bodies(&w).len(), 1 + usize::from(length == 100));
+    }
 }
 
 #[test]

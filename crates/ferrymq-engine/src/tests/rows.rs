@@ -6,9 +6,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use ferrymq_objects::QueueManager;
 use ferrymq_types::{
-    AccountEntry, BodyId, Change, ChannelName, DeliveryCount, Epoch, JobRow, MessageRow, ObjectId,
-    Position, QueueManagerId, QueueRow, ReceiverRow, SenderRow, Sequence, Standing, StandingRow,
-    SubscriptionRow, Timestamp, UnitOfWorkId, UnitOfWorkRow, WriteSet,
+    AccountEntry, BodyId, Change, ChannelName, DeliveryCount, Epoch, JobRow, MessageDescriptor,
+    MessageRow, ObjectId, Position, QueueManagerId, QueueRow, ReceiverRow, SenderRow, Sequence,
+    Standing, StandingRow, SubscriptionRow, Timestamp, UnitOfWorkId, UnitOfWorkRow, WriteSet,
 };
 
 use crate::{Effect, Engine, EngineBuilder, Limits};
@@ -44,7 +44,14 @@ impl Rows {
         // Only what was published may be on several.
         let published = |row: &&MessageRow| row.descriptor.properties.get("mqps.Top").is_some();
         let others = self.messages.values().filter(|row| !published(row));
-        let alone: BTreeSet<BodyId> = others.clone().map(|row| row.body).collect();
+        // A prepared delivery report shares the body of its message.
+        let key = |row: &MessageRow| {
+            (
+                row.body,
+                row.descriptor.feedback == MessageDescriptor::FEEDBACK_COD,
+            )
+        };
+        let alone: BTreeSet<_> = others.clone().map(key).collect();
         assert_eq!(
             alone.len(),
             others.count(),

@@ -42,6 +42,7 @@ impl BackoutHandler<'_> {
             .ok_or(ReasonCode::UOW_NOT_AVAILABLE)?;
         self.connections
             .unit_ended(connection, &unit.moved_handles, id, true);
+        commit_handler!(self).share_report_bodies(&unit);
         for (queue, sequence) in unit.detach() {
             self.queues.prepare_key(queue, sequence);
         }

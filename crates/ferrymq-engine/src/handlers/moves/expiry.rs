@@ -76,10 +76,8 @@ impl MoveHandler<'_> {
             return;
         };
         let mut requested = message.descriptor.report.expiration();
-        // On a transmission queue only its row tells whether it is kept.
-        if self.queues.is_kept_expired(self.catalog, queue, &entry)
-            && self.queues.is_destination(self.catalog, queue)
-        {
+        let row = Box::new(row_of(message, entry.body));
+        if planning_handler!(self).keeps_expired(step, queue, &entry, &row) {
             requested = beside_original(self.catalog, &message.descriptor, requested);
         }
         let feedback = MessageDescriptor::FEEDBACK_EXPIRATION;
@@ -90,7 +88,6 @@ impl MoveHandler<'_> {
             ..Plan::default()
         };
         planning_handler!(self).plan_report(report, &mut plan);
-        let row = Box::new(row_of(message, entry.body));
         planning_handler!(self).plan_expired(step, queue, sequence, row, &mut plan);
         self.carry_out(step, plan);
     }

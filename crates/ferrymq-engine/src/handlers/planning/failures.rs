@@ -6,7 +6,7 @@
 //! dead-letter queues of one queue and expiry queues are ours.
 
 use bytes::Bytes;
-use ferrymq_objects::{Enabled, ExpiryAction, LocalQueue, Queue, Usage};
+use ferrymq_objects::{Enabled, ExpiryAction, LocalQueue, Queue, Redelivery, Usage};
 use ferrymq_types::{
     AccountReason, DeadLetterHeader, Death, MessageDescriptor, MessageRow, ObjectId, Persistence,
     QueueName, ReasonCode, RequestedReport, Sequence,
@@ -15,7 +15,7 @@ use ferrymq_types::{
 use super::{Apart, Moved, Plan, PlanningHandler};
 use crate::api::Step;
 use crate::dead_letters::{ON_TRANSMISSION_QUEUE, note_route};
-use crate::entry::{ROW_BYTES, length_of, message_of};
+use crate::entry::{Entry, ROW_BYTES, length_of, message_of};
 use crate::handlers::provisioning::provisioning_handler;
 use crate::handlers::routing::{
     Destination, Report, beside_original, on_way_as_dead, routing_handler,
@@ -377,6 +377,37 @@ impl PlanningHandler<'_> {
         self.plan_removal(queue, sequence, reason, who, plan);
     }
 
+    /// Whether an expired message counts as failed, its policy, and on a transmission queue its addressed form.
+    fn expiry_policy(
+        &self,
+        step: &Step<'_>,
+        queue: ObjectId,
+        entry: &Entry,
+        row: &mut MessageRow,
+    ) -> (bool, Option<Redelivery>, Option<(Box<MessageRow>, Place)>) {
+        let failed_before_moving = transit::may_be_moving(entry)
+            && transit::unpack(&mut row.descriptor).delivery.count > 0;
+        let addressed = self.queues.as_addressed(self.catalog, queue, row, step.now);
+        let to = addressed.as_ref().map(|(_, to)| to);
+        let redelivery = self.queues.policy_for(self.catalog, queue, to);
+        let dead_letter_queue = &self.catalog.qmgr().attributes.dead_letter_queue_name;
+        let has_failed = self.queues.expires_as_failed(self.catalog, queue, entry)
+            || (failed_before_moving && (redelivery.is_some() || dead_letter_queue.is_some()));
+        (has_failed, redelivery, addressed)
+    }
+
+    /// Whether [`Self::plan_expired`] keeps this message.
+    pub(crate) fn keeps_expired(
+        &self,
+        step: &Step<'_>,
+        queue: ObjectId,
+        entry: &Entry,
+        row: &MessageRow,
+    ) -> bool {
+        let (has_failed, redelivery, _) = self.expiry_policy(step, queue, entry, &mut row.clone());
+        has_failed || redelivery.is_some_and(|it| it.expiry_action != ExpiryAction::Discard)
+    }
+
     /// Plans the move of a message whose time has passed: what failed before counts as failed, whatever is to become of messages that
     /// expire.
     pub(crate) fn plan_expired(
@@ -390,24 +421,9 @@ impl PlanningHandler<'_> {
         let Some(entry) = self.queues.entry(queue, sequence) else {
             return;
         };
-        let failed_before_moving = transit::may_be_moving(&entry)
-            && transit::unpack(&mut row.descriptor).delivery.count > 0;
         let who = self.catalog.myself();
-        let addressed = self
-            .queues
-            .as_addressed(self.catalog, queue, &row, step.now);
-        let redelivery =
-            self.queues
-                .policy_for(self.catalog, queue, addressed.as_ref().map(|(_, to)| to));
-        let has_dead_letter_queue = self
-            .catalog
-            .qmgr()
-            .attributes
-            .dead_letter_queue_name
-            .is_some();
-        if self.queues.expires_as_failed(self.catalog, queue, &entry)
-            || (failed_before_moving && (redelivery.is_some() || has_dead_letter_queue))
-        {
+        let (has_failed, redelivery, addressed) = self.expiry_policy(step, queue, &entry, &mut row);
+        if has_failed {
             let failed = Failed::expired(ReasonCode::EXPIRED_AFTER_FAILURE);
             self.plan_failed(step, queue, sequence, row, failed, plan);
             return;

@@ -370,7 +370,7 @@ impl PlanningHandler<'_> {
         else {
             return;
         };
-        if let Some(message) = message.or_else(|| plan.message.clone())
+        if let Some(message) = plan.message.clone().or(message)
             && plan.give_body_to_report(&entry, &message)
         {
             self.bodies.add_reference(entry.body);
