@@ -37,7 +37,7 @@ impl Message {
     #[must_use]
     pub fn total_length(&self) -> usize {
         self.data_length()
-            .saturating_add(self.descriptor.properties.stored_length())
+            .saturating_add(self.descriptor.properties.total_length())
             .saturating_add(self.descriptor.failure_length())
     }
 

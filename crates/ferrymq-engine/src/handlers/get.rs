@@ -448,7 +448,7 @@ impl GetHandler<'_> {
                     let requested = found.message.descriptor.report.confirm_on_delivery();
                     let report = report_bytes_max(requested, u64::from(length));
                     // A move to a backout queue would take them along.
-                    let properties = found.message.descriptor.properties.stored_length() as u64;
+                    let properties = found.message.descriptor.properties.total_length() as u64;
                     let bytes = DELETE_BYTES
                         .saturating_mul(2)
                         .saturating_add(report)

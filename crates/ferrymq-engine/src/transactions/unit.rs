@@ -64,7 +64,7 @@ pub(crate) struct LockedMessage {
 
 /// Bytes that the move of a message to a backout queue takes for its properties.
 pub(super) fn properties_of(row: Option<&MessageRow>) -> u64 {
-    row.map_or(0, |row| row.descriptor.properties.stored_length() as u64)
+    row.map_or(0, |row| row.descriptor.properties.total_length() as u64)
 }
 
 impl UnitOfWork {

@@ -13,7 +13,7 @@ const PUT_OVERHEAD_BYTES: u64 = 512;
 /// The bytes that a request brings to a queue manager; 0 unless it puts.
 pub(crate) fn put_bytes(request: &Request) -> u64 {
     let bytes = |put: &Put| {
-        let length = put.header.len() + put.body.len() + put.descriptor.properties.stored_length();
+        let length = put.header.len() + put.body.len() + put.descriptor.properties.total_length();
         (length + put.descriptor.failure_length()) as u64 + PUT_OVERHEAD_BYTES
     };
     match request {

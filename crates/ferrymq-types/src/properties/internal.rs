@@ -63,7 +63,7 @@ impl Properties {
 
     /// [`Self::length`] with the values of the internal properties, for memory and write sets.
     #[must_use]
-    pub fn stored_length(&self) -> usize {
+    pub fn total_length(&self) -> usize {
         let internal = self.iter_internal().map(|(_, value)| value.len());
         internal.fold(self.length(), usize::saturating_add)
     }

@@ -19,7 +19,7 @@ use crate::topics::is_managed;
 
 fn stored_length(row: &MessageRow) -> u64 {
     u64::from(length_of(row))
-        .saturating_add(row.descriptor.properties.stored_length() as u64)
+        .saturating_add(row.descriptor.properties.total_length() as u64)
         .saturating_add(row.descriptor.failure_length() as u64)
 }
 

@@ -190,7 +190,7 @@ impl RoutingHandler<'_> {
             return None;
         }
         let length = original.data_length() as u64;
-        let properties = original.descriptor.properties.stored_length() as u64;
+        let properties = original.descriptor.properties.total_length() as u64;
         let both = report_bytes_max(requested, length)
             .saturating_add(properties)
             .saturating_add(beside);
