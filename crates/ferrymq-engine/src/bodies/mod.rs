@@ -86,10 +86,14 @@ impl Bodies {
     /// Whether a message has to be read whole before it can go: its bytes are on the disk alone and would be forgotten with it, or a
     /// report is to contain them.
     pub(crate) fn lacks_body(&self, sequence: Sequence, entry: &Entry, row: &MessageRow) -> bool {
-        let reported = match row.descriptor.report.exception() {
-            RequestedReport::No | RequestedReport::WithoutData => false,
-            RequestedReport::WithData | RequestedReport::WithFullData => true,
-        };
+        let options = row.descriptor.report;
+        let expiry = options.discard().then(|| options.expiration());
+        let reported = (expiry.into_iter().chain([options.exception()])).any(|it| {
+            matches!(
+                it,
+                RequestedReport::WithData | RequestedReport::WithFullData
+            )
+        });
         (reported || !entry.is_persistent()) && self.memory.get(sequence).is_none()
     }
 

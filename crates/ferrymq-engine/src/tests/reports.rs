@@ -414,6 +414,47 @@ fn regression_on_a_full_disk_an_expiry_on_a_transmission_queue_never_stores_its_
 }
 
 #[test]
+fn regression_a_message_that_is_discarded_after_a_failure_reports_its_expiry_once() {
+    const EXCEPTION: u32 = 0x0100_0000;
+    let expiry = MessageDescriptor::FEEDBACK_EXPIRATION;
+    let cases = [
+        (DISCARD_MSG, Some((expiry, "data"))),
+        (
+            DISCARD_MSG | EXCEPTION,
+            Some((ReasonCode::EXPIRED_AFTER_FAILURE.get(), "")),
+        ),
+        (0, None),
+    ];
+    for (options, expected) in cases {
+        for is_cached in [false, true] {
+            let mut w = World::new();
+            let mut p = asking((EXPIRATION * WITH_FULL_DATA) | options, "data");
+            p.descriptor.expires_at = w.until(Duration::from_secs(1));
+            w.put(p);
+            w.begin(C1, unit(1));
+            w.get_in("A", unit(1));
+            w.back_out(C1, unit(1));
+            if !is_cached {
+                w.crash();
+            }
+            w.pass(Duration::from_secs(100));
+            let depths = ["A", "B", "DLQ"].map(|it| w.depth(it));
+            assert_eq!(
+                depths,
+                [false, expected.is_some(), expected.is_none()].map(u64::from)
+            );
+            if let Some((feedback, data)) = expected {
+                let found = report(&mut w);
+                assert_eq!(
+                    (found.descriptor.feedback, &found.body[..]),
+                    (feedback, data.as_bytes())
+                );
+            }
+        }
+    }
+}
+
+#[test]
 fn a_full_disk_cuts_an_exception_report_only_beside_its_dead_letter() {
     const EXCEPTION: u32 = 0x0100_0000;
     for (discard, lengths) in [(0, [100, 200]), (DISCARD_MSG, [200, 0])] {

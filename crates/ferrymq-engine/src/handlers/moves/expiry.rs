@@ -4,13 +4,15 @@
 
 use std::sync::Arc;
 
-use ferrymq_types::{AccountReason, Message, MessageDescriptor, ObjectId, Sequence};
+use ferrymq_types::{
+    AccountReason, Message, MessageDescriptor, ObjectId, RequestedReport, Sequence,
+};
 
 use super::MoveHandler;
 use crate::api::{State, Step};
 use crate::entry::{ROW_BYTES, row_of};
 use crate::handlers::messages::message_handler;
-use crate::handlers::planning::{Apart, Plan, planning_handler};
+use crate::handlers::planning::{Apart, Expiry, Plan, planning_handler};
 use crate::handlers::routing::{beside_original, routing_handler};
 use crate::queues::Leaving;
 use crate::redistribution::transit::may_be_moving;
@@ -75,18 +77,17 @@ impl MoveHandler<'_> {
         let Some(entry) = self.queues.entry(queue, sequence) else {
             return;
         };
-        let mut requested = message.descriptor.report.expiration();
+        let requested = message.descriptor.report.expiration();
         let row = Box::new(row_of(message, entry.body));
-        if planning_handler!(self).keeps_expired(step, queue, &entry, &row) {
-            requested = beside_original(self.catalog, &message.descriptor, requested);
-        }
+        let requested = match planning_handler!(self).expiry_of(step, queue, &entry, &row) {
+            Expiry::AsFailure => RequestedReport::No,
+            Expiry::Kept => beside_original(self.catalog, &message.descriptor, requested),
+            Expiry::Discarded => requested,
+        };
         let feedback = MessageDescriptor::FEEDBACK_EXPIRATION;
         let report =
             routing_handler!(self).make_report(step, message, requested, feedback, ROW_BYTES);
-        let mut plan = Plan {
-            message: Some(Arc::clone(message)),
-            ..Plan::default()
-        };
+        let mut plan = Plan::alone(Some(Arc::clone(message)));
         planning_handler!(self).plan_report(report, &mut plan);
         planning_handler!(self).plan_expired(step, queue, sequence, row, &mut plan);
         self.carry_out(step, plan);

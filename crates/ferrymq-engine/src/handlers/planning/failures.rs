@@ -9,7 +9,7 @@ use bytes::Bytes;
 use ferrymq_objects::{Enabled, ExpiryAction, LocalQueue, Queue, Redelivery, Usage};
 use ferrymq_types::{
     AccountReason, DeadLetterHeader, Death, MessageDescriptor, MessageRow, ObjectId, Persistence,
-    QueueName, ReasonCode, RequestedReport, Sequence,
+    QueueName, ReasonCode, ReportOptions, RequestedReport, Sequence,
 };
 
 use super::{Apart, Moved, Plan, PlanningHandler};
@@ -23,6 +23,32 @@ use crate::handlers::routing::{
 use crate::limits::BACKOUT_THRESHOLD_REACHED;
 use crate::queues::{EXPIRED, Failed, Place, goes_in_circles};
 use crate::redistribution::transit;
+
+/// The report about a message that leaves its queue for `reason`, and its feedback.
+fn requested_report(
+    options: ReportOptions,
+    reason: ReasonCode,
+    is_kept: bool,
+) -> (RequestedReport, u32) {
+    match options.exception() {
+        // It has been reported as expired, if that was requested.
+        _ if reason == EXPIRED => (RequestedReport::No, 0),
+        // Nothing else would tell its sender.
+        RequestedReport::No if reason == ReasonCode::EXPIRED_AFTER_FAILURE && !is_kept => {
+            (options.expiration(), MessageDescriptor::FEEDBACK_EXPIRATION)
+        }
+        requested => (requested, reason.get()),
+    }
+}
+
+/// What becomes of an expired message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Expiry {
+    /// It had failed before, and leaves like other failed messages.
+    AsFailure,
+    Kept,
+    Discarded,
+}
 
 impl PlanningHandler<'_> {
     /// Plans a move that may lead to another queue manager.
@@ -175,7 +201,7 @@ impl PlanningHandler<'_> {
             return false;
         }
         let report = row.descriptor.report;
-        let reported = failed.reason != EXPIRED && report.exception() != RequestedReport::No;
+        let reported = requested_report(report, failed.reason, false).0 != RequestedReport::No;
         if reported && !plan.is_alone {
             plan.apart.push(Apart {
                 queue,
@@ -331,14 +357,13 @@ impl PlanningHandler<'_> {
         is_kept: bool,
         plan: &mut Plan,
     ) -> bool {
-        let mut requested = row.descriptor.report.exception();
+        let (mut requested, feedback) =
+            requested_report(row.descriptor.report, failed.reason, is_kept);
         if is_kept {
             requested = beside_original(self.catalog, &row.descriptor, requested);
         }
         let whole = match requested {
             RequestedReport::No => return true,
-            // That is reported as such, if it is.
-            _ if failed.reason == EXPIRED => return true,
             RequestedReport::WithoutData | RequestedReport::WithData => false,
             RequestedReport::WithFullData => true,
         };
@@ -346,9 +371,8 @@ impl PlanningHandler<'_> {
         let in_memory = plan.message.as_ref().or(self.bodies.get(sequence));
         let body = in_memory.map_or_else(Bytes::new, |message| message.body.clone());
         let message = message_of(row.clone(), body);
-        let reason = failed.reason.get();
         let report =
-            routing_handler!(self).make_report(step, &message, requested, reason, ROW_BYTES);
+            routing_handler!(self).make_report(step, &message, requested, feedback, ROW_BYTES);
         let returns = match &report {
             Some(Report::To { message: made, .. }) => made.data_length() >= message.data_length(),
             Some(Report::Nowhere(_)) | None => false,
@@ -396,16 +420,19 @@ impl PlanningHandler<'_> {
         (has_failed, redelivery, addressed)
     }
 
-    /// Whether [`Self::plan_expired`] keeps this message.
-    pub(crate) fn keeps_expired(
+    /// What [`Self::plan_expired`] does with this message.
+    pub(crate) fn expiry_of(
         &self,
         step: &Step<'_>,
         queue: ObjectId,
         entry: &Entry,
         row: &MessageRow,
-    ) -> bool {
-        let (has_failed, redelivery, _) = self.expiry_policy(step, queue, entry, &mut row.clone());
-        has_failed || redelivery.is_some_and(|it| it.expiry_action != ExpiryAction::Discard)
+    ) -> Expiry {
+        match self.expiry_policy(step, queue, entry, &mut row.clone()) {
+            (true, ..) => Expiry::AsFailure,
+            (_, Some(it), _) if it.expiry_action != ExpiryAction::Discard => Expiry::Kept,
+            _ => Expiry::Discarded,
+        }
     }
 
     /// Plans the move of a message whose time has passed: what failed before counts as failed, whatever is to become of messages that

@@ -38,6 +38,7 @@ use crate::routes::Routes;
 use crate::topics::Topics;
 use crate::work::BTreeMap;
 
+pub(crate) use failures::Expiry;
 pub(crate) use redrive::Moving;
 pub(crate) use republish::topic_of_origin;
 pub(crate) use undo::restored;
