@@ -5,12 +5,12 @@ use std::sync::{Arc, OnceLock};
 
 use ferrymq_objects::{
     Authority, AuthorityObject, Enabled, KeptObject, Queue, QueueManager, SubscriptionTerms,
-    TargetType, TopicTree, WildcardSchema,
+    Target, TargetType, TopicTree, WildcardSchema,
 };
 use ferrymq_types::{QueueManagerName, QueueName};
 
-use crate::rights::ObjectName;
-use crate::routes::{Addressed, topic_objects};
+use crate::rights::{ObjectName, opened};
+use crate::routes::{Addressed, is_checked_there, topic_objects};
 
 /// How many definitions in a row count, such as an alias and a remote queue on each of two members.
 const STEPS_MAX: u32 = 4;
@@ -66,6 +66,24 @@ impl IndirectRoutes {
     /// Whether the user `may` use a route that leads to `name`.
     pub(crate) fn any_open(&self, name: Addressed<'_>, may: &May<'_>) -> bool {
         self.any_open_within(name, may, STEPS_MAX)
+    }
+
+    /// Whether `name` leaves the uniform cluster through another member, and the user `may` put to it there.
+    pub(crate) fn is_open_at_gateway(
+        &self,
+        objects: &QueueManager,
+        (queue, queue_manager): Addressed<'_>,
+        may: &May<'_>,
+    ) -> bool {
+        let there = real_name(objects, queue_manager);
+        let is_gateway = |member: &QueueManager| {
+            let resolution = member.resolve_for_output(queue, Some(there));
+            resolution.is_ok_and(|it| matches!(it.target, Target::Remote { .. }))
+        };
+        !self.is_member(there)
+            && queue_manager.is_some_and(|it| !is_checked_there(objects, queue, it))
+            && (self.members.iter().filter(|it| is_gateway(it)))
+                .any(|it| may(it, &opened(it, queue, Some(there)), Authority::Put))
     }
 
     fn any_open_within(&self, name: Addressed<'_>, may: &May<'_>, steps: u32) -> bool {
@@ -186,11 +204,20 @@ fn topics_of(tree: &TopicTree, terms: &SubscriptionTerms) -> Vec<ObjectName> {
     enabled.flat_map(|it| topic_objects(tree, it)).collect()
 }
 
-/// Whether a pattern matches `topic` or one below it. Of character wildcards, only a first `*` counts.
+/// Whether a pattern matches `topic` or one below it.
 fn begins_a_match(topic: &str, pattern: &str, schema: WildcardSchema) -> bool {
     if schema == WildcardSchema::Character {
-        let prefix = pattern.split_once('*').map(|it| it.0);
-        return prefix.is_some_and(|it| !it.contains(['?', '%']) && topic.starts_with(it));
+        let mut wanted = pattern.chars();
+        for character in topic.chars() {
+            match wanted.next() {
+                Some('*') => return true,
+                Some('?') => {}
+                Some('%') if wanted.next() == Some(character) => {}
+                Some(it) if it == character && it != '%' => {}
+                Some(_) | None => return false,
+            }
+        }
+        return matches!(wanted.next(), None | Some('*' | '?' | '/'));
     }
     let mut wanted = pattern.split('/');
     for level in topic.split('/') {
@@ -222,9 +249,10 @@ mod tests {
                 ["news/eu", "news/eu/a"],
                 ["news/us", "sport/eu"],
             ),
+            ("a%?/e?", ["a?/eu", "a?"], ["ab/eu", "a?/eur"]),
         ];
         for (pattern, matching, others) in cases {
-            let schema = if pattern.contains('*') {
+            let schema = if pattern.contains(['*', '?']) {
                 WildcardSchema::Character
             } else {
                 WildcardSchema::Topic

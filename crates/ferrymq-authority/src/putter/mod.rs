@@ -134,8 +134,8 @@ impl Putter {
             .record_in(&mut descriptor.properties);
     }
 
-    /// As [`Self::record_put`], for a channel whose user needs no authority for reports to other queue managers. Unless those
-    /// return to where the message was put, they keep the authority of the putter that the message has.
+    /// As [`Self::record_put`], for a channel whose user needs no authority for reports to other queue managers. Those keep the
+    /// authority of the putter that the message has.
     pub fn record_relay(
         &self,
         objects: &QueueManager,
@@ -150,16 +150,11 @@ impl Putter {
         self.record_put(objects, descriptor, now);
         let Some(before) = before else { return };
         let (channel, origin) = (Self::of(descriptor), &descriptor.put_queue_manager);
-        let of_reports = if origin
-            .as_ref()
-            .is_some_and(|it| it.as_str() == descriptor.reply_to_queue_manager)
-        {
-            channel.own().with(Flag::ReturningReports, true)
-        } else {
-            (before.of_reports().with(Flag::IndirectReports, true))
-                .with(Flag::WroteHeader, false)
-                .with(Flag::ReturningReports, false)
-        };
+        let returns =
+            (origin.as_ref()).is_some_and(|it| it.as_str() == descriptor.reply_to_queue_manager);
+        let of_reports = (before.of_reports().with(Flag::IndirectReports, true))
+            .with(Flag::WroteHeader, false)
+            .with(Flag::ReturningReports, returns);
         Self::from_records(channel.own(), Some(of_reports)).record_in(&mut descriptor.properties);
     }
 
@@ -207,12 +202,7 @@ impl Putter {
     /// the check was another queue manager's or is not recorded.
     #[must_use]
     pub fn named_reply_queue(&self) -> bool {
-        let others = [
-            Flag::IndirectReports,
-            Flag::ReturningReports,
-            Flag::Presumed,
-        ];
-        !others.into_iter().any(|it| self.own().has(it))
+        !self.own().has(Flag::IndirectReports) && !self.is_presumed()
     }
 
     /// When it put a message that requests reports. An application can set `PutTime`.
@@ -253,7 +243,8 @@ impl Putter {
         let (queue, queue_manager) = name;
         if own.has(Flag::ReturningReports)
             && queue.as_str() != PUBLICATIONS
-            && !routes.is_member(real_name(objects, queue_manager))
+            && queue_manager
+                .is_some_and(|it| real_name(objects, Some(it)) == it && !routes.is_member(it))
         {
             return true;
         }
@@ -268,5 +259,6 @@ impl Putter {
             &opened(objects, queue, queue_manager),
             Authority::Put,
         ) || routes.any_open(name, &may)
+            || routes.is_open_at_gateway(objects, name, &may)
     }
 }

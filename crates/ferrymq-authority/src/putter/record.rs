@@ -24,7 +24,8 @@ pub(super) enum Flag {
     WroteHeader = 8,
     /// The user may never have had authority for the reply-to queue here.
     IndirectReports = 16,
-    /// The reports return to the queue manager where the message was put, whose receiver checks them.
+    /// The reports return to the queue manager where the message was put, whose receiver checks them unless its name
+    /// has become an alias.
     ReturningReports = 32,
     /// The message was dead-lettered because this user lacked authority.
     Refused = 64,

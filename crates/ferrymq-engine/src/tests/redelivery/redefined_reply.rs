@@ -11,7 +11,7 @@ use super::moves::request;
 use super::redefined_origin::{define_out, grant, putter};
 use super::stored_fields::guarded;
 use super::*;
-use crate::tests::harness::{qmgr_name, remote};
+use crate::tests::harness::{local, qmgr_name, remote};
 use crate::{ClientRequest, Context, MoveTo, Object, Put};
 
 /// A put to `A` that requests a delivery report.
@@ -160,13 +160,29 @@ fn regression_a_relayed_message_reports_to_a_new_third_queue_manager_with_its_pu
 }
 
 #[test]
-fn regression_a_returning_report_passes_through_another_member_unless_its_name_now_ends_there() {
-    for (real_name, is_sent) in [("FAR", true), ("QM2", false)] {
+fn regression_a_returning_report_passes_through_another_member_unless_its_name_is_an_alias() {
+    let cases = [
+        ("FAR", "", true),
+        ("QM2", "", false),
+        ("BANK", "", false),
+        ("BANK", "BANK", true),
+    ];
+    for (real_name, granted, is_sent) in cases {
         let w = &mut crate::tests::redistribution::bench().w;
         let peers = Vec::from_iter(w.qmgr.uniform_peers().cloned());
         let way = &peers[0].channel.transmission_queue;
         let mut member = QueueManager::clone(&w.qmgr);
         member.attributes.name = qmgr_name("QM2");
+        let mut to_bank = local(903, "BANK");
+        to_bank.usage = Usage::Transmission;
+        member
+            .queues
+            .insert(queue_name("BANK"), Queue::Local(to_bank));
+        if let Some(profile) = AuthorityProfile::new(AuthorityObject::RemoteQueueManager, granted) {
+            member
+                .authorities
+                .insert(profile, [(payments(), [Authority::Put].into())].into());
+        }
         w.done(
             C1,
             Request::Client(ClientRequest::SetMembers(vec![member.into()])),
@@ -175,7 +191,8 @@ fn regression_a_returning_report_passes_through_another_member_unless_its_name_n
         message.object = Object::Named(ObjectName::local(queue_name("U")));
         let d = &mut message.descriptor;
         d.put_queue_manager = Some(qmgr_name("FAR"));
-        putter(w).record_relay(&w.qmgr, d, w.now);
+        putter(w).record_put(&w.qmgr, d, w.now);
+        Putter::presumed("mca").record_relay(&w.qmgr, d, w.now);
         w.put(message);
 
         let mut alias = remote(902, "FAR");
