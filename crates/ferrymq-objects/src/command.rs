@@ -71,7 +71,8 @@ impl Command {
     /// New queue managers have `MAXHANDS(4096)`.
     pub(crate) const VERSION_OF_MANY_HANDLES: u32 = 13;
 
-    /// From this version on, the copies of a shared queue in a uniform cluster get its creation and alteration times.
+    /// From this version on, the copies of a shared queue in a uniform cluster get its creation and alteration times, and an alias
+    /// or a remote queue keeps the time of its last redirection.
     pub(crate) const VERSION_OF_SHARED_TIMES: u32 = 13;
 
     /// The first version that stores queue names, patterns and selectors that IBM MQ would refuse.

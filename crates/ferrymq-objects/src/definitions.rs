@@ -560,6 +560,7 @@ impl Define<'_> {
         object.set_identity(id, name.clone());
         object.set_times(created, self.now);
         object.set_all(self.attributes)?;
+        object.succeed(existing, self.version);
         object.check(queue_manager, self.version)?;
         if !replaced && self.version >= Command::VERSION_OF_CHECKS {
             object.check_new(queue_manager, self.version)?;
@@ -666,6 +667,7 @@ impl Alter<'_> {
         altered.set_identity(found.id(), name.clone());
         altered.set_all(self.attributes)?;
         altered.set_times(found.created(), self.now);
+        altered.succeed(Some(found), self.version);
         altered.check(queue_manager, self.version)?;
         let id = altered.id();
         T::objects_mut(Arc::make_mut(queue_manager)).insert(name.clone(), altered);

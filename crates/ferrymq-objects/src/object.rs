@@ -101,6 +101,12 @@ pub(crate) trait Object: Tabled + Clone {
         None
     }
 
+    /// Takes over what remains true of the definition that it replaces, where all nodes understand commands up to `version`.
+    fn succeed(&mut self, _before: Option<&Self>, _version: u32) {}
+
+    /// Reads that from a snapshot.
+    fn restore(&mut self, _stored: &Attributes) {}
+
     /// Whether it has the type that a command's attributes name, where the kind does not decide that.
     fn check_type(&self, _kind: ObjectKind, _: &Attributes) -> Result<(), AttributeError> {
         Ok(())
@@ -230,6 +236,17 @@ impl Object for Queue {
 
     fn created_mut(&mut self) -> Option<&mut Timestamp> {
         queue::local_mut(self).map(|q| &mut q.created)
+    }
+
+    fn succeed(&mut self, before: Option<&Self>, version: u32) {
+        let is_stored = version >= Command::VERSION_OF_SHARED_TIMES;
+        let before =
+            before.filter(|it| is_stored && queue::local(it).is_none() && self.has_same_route(it));
+        self.set_redirected(before.map(Self::redirected));
+    }
+
+    fn restore(&mut self, attributes: &Attributes) {
+        self.set_redirected(stored::time(attributes, stored::REDIRECTED).ok());
     }
 
     fn check(&self, queue_manager: &QueueManager, version: u32) -> Result<(), CommandError> {

@@ -32,6 +32,7 @@ fn from_attributes<T: Object>(attributes: &Attributes) -> Result<T, AttributeErr
         *created = stored::time(attributes, stored::CREATED)?;
     }
     object.set_stored(attributes, T::FIXED_KEYS)?;
+    object.restore(attributes);
     Ok(object)
 }
 

@@ -107,6 +107,56 @@ fn regression_another_members_definition_covers_a_redefined_target_only_while_it
 }
 
 #[test]
+fn regression_only_a_change_of_its_route_redefines_an_alias_or_a_remote_queue() {
+    let mut ours = started("ferrymq init ours --uniform", 2);
+    let alias = |name| format!("DEFINE QALIAS({name}) TARGET(VAULT) REPLACE");
+    let remote = |name| format!("DEFINE QREMOTE({name}) RNAME(VAULT) RQMNAME(BANK) REPLACE");
+    let cases = [
+        ("SAME", alias("SAME"), alias("SAME")),
+        (
+            "TEXT",
+            remote("TEXT"),
+            "ALTER QREMOTE(TEXT) DESCR('Changed')".to_owned(),
+        ),
+        (
+            "TARGET",
+            alias("TARGET").replace("VAULT", "ORDERS"),
+            alias("TARGET"),
+        ),
+        (
+            "RNAME",
+            remote("RNAME").replace("VAULT", "ORDERS"),
+            remote("RNAME"),
+        ),
+    ];
+    ours.mqsc(1, "DEFINE QLOCAL(BANK) USAGE(XMITQ)");
+    ours.mqsc(2, "STOP CHANNEL(UC.QM1)");
+    for (queue, before, _) in &cases {
+        let to = format!("RNAME({queue}) RQMNAME(QM1)");
+        ours.mqsc(
+            2,
+            &format!("{before}\nDEFINE QREMOTE(VIA) UNIFORM(NO) {to}"),
+        );
+        ours.app(&format!("put VIA {queue} --persistent -m QM2"));
+        ours.mqsc(2, "DELETE QREMOTE(VIA)");
+    }
+    for (queue, _, after) in &cases {
+        // The second change must not hide the first.
+        ours.mqsc(
+            2,
+            &format!("{}\n{after}\n{after}", CLOSE.replace("OUT", queue)),
+        );
+    }
+    ours.kill();
+    ours.start();
+    ours.mqsc(2, "START CHANNEL(UC.QM1)");
+    ours.wait_depth(1, DEAD, 2);
+    assert_eq!(ours.admin("get VAULT -m QM1"), "SAME");
+    ours.wait_depth(1, "BANK", 1);
+    assert_retry_is_refused(&ours);
+}
+
+#[test]
 fn regression_a_retry_needs_the_putters_authority_for_a_replaced_queue() {
     let revocations = [
         CLOSE,

@@ -27,9 +27,9 @@ pub(crate) enum FinalQueue {
 /// When the definitions that resolve a name were last changed.
 #[derive(Debug)]
 pub(crate) struct DefinitionTimes {
-    /// The last change of the aliases and remote queues on the way. Authority for these covers whatever they lead to.
+    /// The last redirection of the aliases and remote queues on the way. Authority for these covers whatever they lead to.
     renamed: Option<Timestamp>,
-    /// The last change of the queue manager aliases on the way.
+    /// The last redirection of the queue manager aliases on the way.
     rerouted: Option<Timestamp>,
     end: FinalQueue,
 }
@@ -43,12 +43,12 @@ impl DefinitionTimes {
             let is_known = add_instances(objects, &resolution.target, &mut definitions);
             let mut oldest = None;
             for definition in definitions {
-                let altered = Some(definition.base().altered);
+                let redirected = Some(definition.redirected());
                 match definition {
                     Queue::Remote(it) if it.remote_name.is_none() => {
-                        rerouted = rerouted.max(altered)
+                        rerouted = rerouted.max(redirected)
                     }
-                    Queue::Remote(_) | Queue::Alias(_) => renamed = renamed.max(altered),
+                    Queue::Remote(_) | Queue::Alias(_) => renamed = renamed.max(redirected),
                     // A further instance of a cluster queue does not make the queue new.
                     Queue::Local(it) if oldest.is_none_or(|(created, _)| it.created < created) => {
                         oldest = Some((it.created, it));

@@ -3,6 +3,7 @@
 mod attributes;
 mod defaults;
 mod order;
+mod redirection;
 
 use core::time::Duration;
 
@@ -365,6 +366,7 @@ impl Queue {
         let mut altered = self.clone();
         altered.set_all(attributes)?;
         altered.base_mut().altered = now;
+        altered.set_redirected(None);
         altered.check_attributes()?;
         Ok(altered)
     }

@@ -21,12 +21,14 @@ pub(crate) const ID: &str = "OBJECTID";
 pub(crate) const CREATED: &str = "CREATED";
 /// Milliseconds since 1970.
 pub(crate) const ALTERED: &str = "ALTERED";
+/// Of an alias or a remote queue that has led to its target since before its last change: milliseconds since 1970.
+pub(crate) const REDIRECTED: &str = "REDIRECTED";
 pub(crate) const QMNAME: &str = "QMNAME";
 /// The bytes of the queue manager's id, as hexadecimal digits.
 pub(crate) const QMIDBYTES: &str = "QMIDBYTES";
 
-pub(crate) const KEYS: [&str; 8] = [
-    QUEUE, CHANNEL, TYPE, ID, CREATED, ALTERED, QMNAME, QMIDBYTES,
+pub(crate) const KEYS: [&str; 9] = [
+    QUEUE, CHANNEL, TYPE, ID, CREATED, ALTERED, REDIRECTED, QMNAME, QMIDBYTES,
 ];
 
 pub(crate) fn required<'a, T>(
