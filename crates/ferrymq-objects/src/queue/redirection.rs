@@ -6,8 +6,9 @@ use super::Queue;
 use crate::table::{Tabled, stored};
 
 /// The attributes that decide where a name leads, and on which queue managers it does.
-const ROUTE: [&str; 8] = [
-    "TARGET", "TARGTYPE", "RNAME", "RQMNAME", "XMITQ", "CLUSTER", "CLUSNL", "UNIFORM",
+const ROUTE: [&str; 10] = [
+    "TARGET", "TARGTYPE", "RNAME", "RQMNAME", "XMITQ", "CLUSTER", "CLUSNL", "UNIFORM", "CLWLRANK",
+    "CLWLPRTY",
 ];
 
 impl Queue {
