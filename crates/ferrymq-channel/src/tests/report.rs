@@ -91,8 +91,9 @@ fn ids_pass_if_asked() {
 
 #[test]
 fn discard_and_expiry_pass_if_asked() {
+    let later = START.saturating_add(std::time::Duration::from_secs(1));
     let mut original = message("abc", PERSISTENT);
-    original.descriptor.expires_at = Some(START);
+    original.descriptor.expires_at = Some(later);
     let options = |bits| {
         let mut original = original.clone();
         original.descriptor.report = ReportOptions::from_bits(bits);
@@ -104,7 +105,7 @@ fn discard_and_expiry_pass_if_asked() {
     };
     assert_eq!(options(EXCEPTION | DISCARD), (0, None));
     let passing = EXCEPTION | DISCARD | PASS_DISCARD_AND_EXPIRY;
-    assert_eq!(options(passing), (DISCARD, Some(START)));
+    assert_eq!(options(passing), (DISCARD, Some(later)));
 }
 
 #[test]

@@ -320,7 +320,24 @@ fn poison_and_system_queues_take_no_part() {
 
 #[test]
 fn a_message_that_failed_and_expires_on_its_way_is_dead_lettered() {
+    let (exception, expiry) = (0x0100_0000, 0x0020_0000);
+    for report in [0, exception, expiry, exception | expiry] {
+        for is_held in [false, true] {
+            let mut bench = expire_after_failure(report, is_held);
+            assert_eq!(
+                bench.w.browse_texts("DEAD"),
+                ["failed"],
+                "{report:x} {is_held}"
+            );
+            assert_eq!(bench.w.depth("REPORTS"), u64::from(report & exception != 0));
+        }
+    }
+}
+
+/// `is_held`: the dead-letter queue refuses it until after a restart.
+fn expire_after_failure(report: u32, is_held: bool) -> Bench {
     let mut bench = bench();
+    bench.define("QM1", ObjectKind::LocalQueue, "REPORTS", &[]);
     bench.define("QM1", ObjectKind::LocalQueue, "DEAD", &[]);
     let attributes = [("DEADQ", text("DEAD"))].into_iter().collect();
     bench.apply("QM1", Action::AlterQueueManager { attributes });
@@ -328,6 +345,10 @@ fn a_message_that_failed_and_expires_on_its_way_is_dead_lettered() {
     for body in ["failed", "fresh"] {
         let mut put = put("U", body);
         put.descriptor.expires_at = bench.w.until(lifetime);
+        if body == "failed" {
+            put.descriptor.report = ferrymq_types::ReportOptions::from_bits(report);
+            put.descriptor.reply_to_queue = "REPORTS".into();
+        }
         bench.w.put(put);
     }
     bench.w.begin(C1, unit(1));
@@ -340,10 +361,21 @@ fn a_message_that_failed_and_expires_on_its_way_is_dead_lettered() {
     offer(&mut bench, "QM2", "U", Readiness::Waiting);
     assert_eq!(bench.waiting(), [2, 0, 0]);
 
+    if is_held {
+        bench
+            .w
+            .alter_local("DEAD", |it| it.base.put = ferrymq_objects::Enabled::No);
+        bench.w.pass(PRESENCE_INTERVAL.saturating_mul(3));
+        bench.w.crash();
+        bench.w.pass(PRESENCE_INTERVAL.saturating_mul(3));
+        bench
+            .w
+            .alter_local("DEAD", |it| it.base.put = ferrymq_objects::Enabled::Yes);
+    }
     bench.w.pass(PRESENCE_INTERVAL.saturating_mul(3));
     assert!(bench.w.is_empty(&transmission_queue("QM2")));
-    assert_eq!(bench.w.browse_texts("DEAD"), ["failed"]);
     assert_eq!((bench.waiting(), bench.w.depth("U")), ([0, 0, 0], 0));
+    bench
 }
 
 /// QM2 moves its first message to `U`.

@@ -420,6 +420,10 @@ fn regression_a_message_that_is_discarded_after_a_failure_reports_its_expiry_onc
     let cases = [
         (DISCARD_MSG, Some((expiry, "data"))),
         (
+            DISCARD_MSG | PASS_DISCARD_AND_EXPIRY,
+            Some((expiry, "data")),
+        ),
+        (
             DISCARD_MSG | EXCEPTION,
             Some((ReasonCode::EXPIRED_AFTER_FAILURE.get(), "")),
         ),
@@ -437,7 +441,7 @@ fn regression_a_message_that_is_discarded_after_a_failure_reports_its_expiry_onc
             if !is_cached {
                 w.crash();
             }
-            w.pass(Duration::from_secs(100));
+            w.pass(Duration::from_secs(30));
             let depths = ["A", "B", "DLQ"].map(|it| w.depth(it));
             assert_eq!(
                 depths,
@@ -452,6 +456,22 @@ fn regression_a_message_that_is_discarded_after_a_failure_reports_its_expiry_onc
             }
         }
     }
+}
+
+#[test]
+fn regression_an_expiry_report_that_nobody_takes_does_not_hold_its_failed_message() {
+    let mut w = World::new();
+    w.alter_local("A", |queue| queue.backout_threshold = 5);
+    w.alter(|qmgr| qmgr.attributes.dead_letter_queue_name = None);
+    let mut p = asking((EXPIRATION * WITH_FULL_DATA) | DISCARD_MSG, "data");
+    p.descriptor.reply_to_queue = "MISSING".into();
+    p.descriptor.expires_at = w.until(Duration::from_secs(1));
+    w.put(p);
+    w.begin(C1, unit(1));
+    w.get_in("A", unit(1));
+    w.back_out(C1, unit(1));
+    w.pass(Duration::from_secs(30));
+    assert_eq!(w.depth("A"), 0);
 }
 
 #[test]

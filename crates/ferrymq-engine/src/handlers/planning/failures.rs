@@ -21,7 +21,7 @@ use crate::handlers::routing::{
     Destination, Report, beside_original, on_way_as_dead, routing_handler,
 };
 use crate::limits::BACKOUT_THRESHOLD_REACHED;
-use crate::queues::{EXPIRED, Failed, Place, goes_in_circles};
+use crate::queues::{EXPIRED, Failed, Leaving, Place, goes_in_circles};
 use crate::redistribution::transit;
 
 /// The report about a message that leaves its queue for `reason`, and its feedback.
@@ -365,7 +365,7 @@ impl PlanningHandler<'_> {
         let whole = match requested {
             RequestedReport::No => return true,
             RequestedReport::WithoutData | RequestedReport::WithData => false,
-            RequestedReport::WithFullData => true,
+            RequestedReport::WithFullData => feedback != MessageDescriptor::FEEDBACK_EXPIRATION,
         };
         // What is in memory has what was in front of the message on its way; the row has not.
         let in_memory = plan.message.as_ref().or(self.bodies.get(sequence));
@@ -449,6 +449,18 @@ impl PlanningHandler<'_> {
             return;
         };
         let who = self.catalog.myself();
+        if !plan.is_alone
+            && transit::may_be_moving(&entry)
+            && self.expiry_of(step, queue, &entry, &row) == Expiry::AsFailure
+        {
+            // Only the packed row tells of its failure, and planning may have to begin again.
+            return plan.apart.push(Apart {
+                queue,
+                sequence,
+                row: Some(row),
+                why: Leaving::Expired,
+            });
+        }
         let (has_failed, redelivery, addressed) = self.expiry_policy(step, queue, &entry, &mut row);
         if has_failed {
             let failed = Failed::expired(ReasonCode::EXPIRED_AFTER_FAILURE);

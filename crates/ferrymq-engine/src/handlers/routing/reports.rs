@@ -3,6 +3,7 @@
 //! Source: IBM MQ, "Report options and message flags", "Report (MQLONG)", "Feedback (MQLONG)".
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use ferrymq_types::{
@@ -23,6 +24,9 @@ use crate::routes::Wish;
 
 /// Bytes of application data in a report `WITH_DATA`.
 pub const REPORT_DATA_LENGTH: usize = 100;
+
+/// How long a report lasts that inherits the expiry of an expired message.
+const LIFE_AFTER_EXPIRY: Duration = Duration::from_mins(1);
 
 /// The report about a message, without where it goes. `None` if none is asked for.
 ///
@@ -56,7 +60,13 @@ pub fn report_about(
             ReportOptions::NONE
         },
         message_type: MessageType::REPORT,
-        expires_at: if passes { from.expires_at } else { None },
+        expires_at: from.expires_at.filter(|_| passes).map(|at| {
+            if at > now {
+                at
+            } else {
+                now.saturating_add(LIFE_AFTER_EXPIRY)
+            }
+        }),
         feedback,
         priority: from.priority,
         persistence: from.persistence,
