@@ -6,7 +6,7 @@
 //! dead-letter queues of one queue and expiry queues are ours.
 
 use bytes::Bytes;
-use ferrymq_objects::{Enabled, ExpiryAction, LocalQueue, Queue, Redelivery, Usage};
+use ferrymq_objects::{Enabled, LocalQueue, Queue, Usage};
 use ferrymq_types::{
     AccountReason, DeadLetterHeader, Death, MessageDescriptor, MessageRow, ObjectId, Persistence,
     QueueName, ReasonCode, ReportOptions, RequestedReport, Sequence,
@@ -15,14 +15,13 @@ use ferrymq_types::{
 use super::{Apart, Moved, Plan, PlanningHandler};
 use crate::api::Step;
 use crate::dead_letters::{ON_TRANSMISSION_QUEUE, note_route};
-use crate::entry::{Entry, ROW_BYTES, length_of, message_of};
+use crate::entry::{ROW_BYTES, length_of, message_of};
 use crate::handlers::provisioning::provisioning_handler;
 use crate::handlers::routing::{
     Destination, Report, beside_original, on_way_as_dead, routing_handler,
 };
 use crate::limits::BACKOUT_THRESHOLD_REACHED;
-use crate::queues::{EXPIRED, Failed, Leaving, Place, goes_in_circles};
-use crate::redistribution::transit;
+use crate::queues::{EXPIRED, Failed, Place, goes_in_circles};
 
 /// The report about a message that leaves its queue for `reason`, and its feedback.
 fn requested_report(
@@ -30,24 +29,19 @@ fn requested_report(
     reason: ReasonCode,
     is_kept: bool,
 ) -> (RequestedReport, u32) {
-    match options.exception() {
+    let exception = options.exception();
+    if reason == EXPIRED {
         // It has been reported as expired, if that was requested.
-        _ if reason == EXPIRED => (RequestedReport::No, 0),
+        (RequestedReport::No, 0)
+    } else if reason == ReasonCode::EXPIRED_AFTER_FAILURE
+        && exception == RequestedReport::No
+        && !is_kept
+    {
         // Nothing else would tell its sender.
-        RequestedReport::No if reason == ReasonCode::EXPIRED_AFTER_FAILURE && !is_kept => {
-            (options.expiration(), MessageDescriptor::FEEDBACK_EXPIRATION)
-        }
-        requested => (requested, reason.get()),
+        (options.expiration(), MessageDescriptor::FEEDBACK_EXPIRATION)
+    } else {
+        (exception, reason.get())
     }
-}
-
-/// What becomes of an expired message.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Expiry {
-    /// It had failed before, and leaves like other failed messages.
-    AsFailure,
-    Kept,
-    Discarded,
 }
 
 impl PlanningHandler<'_> {
@@ -127,7 +121,7 @@ impl PlanningHandler<'_> {
 
     /// What the record of a message says after this failure; `None` if the failure closes a circle. `to` is where it was going, if it was
     /// on a transmission queue.
-    fn died(
+    pub(super) fn died(
         &self,
         step: &Step<'_>,
         (queue, sequence): (ObjectId, Sequence),
@@ -385,7 +379,7 @@ impl PlanningHandler<'_> {
     }
 
     /// Plans that a message goes for good, with an account entry.
-    fn plan_discard(
+    pub(super) fn plan_discard(
         &mut self,
         queue: ObjectId,
         sequence: Sequence,
@@ -399,116 +393,5 @@ impl PlanningHandler<'_> {
             AccountReason::Discarded(reason)
         };
         self.plan_removal(queue, sequence, reason, who, plan);
-    }
-
-    /// Whether an expired message counts as failed, its policy, and on a transmission queue its addressed form.
-    fn expiry_policy(
-        &self,
-        step: &Step<'_>,
-        queue: ObjectId,
-        entry: &Entry,
-        row: &mut MessageRow,
-    ) -> (bool, Option<Redelivery>, Option<(Box<MessageRow>, Place)>) {
-        let failed_before_moving = transit::may_be_moving(entry)
-            && transit::unpack(&mut row.descriptor).delivery.count > 0;
-        let addressed = self.queues.as_addressed(self.catalog, queue, row, step.now);
-        let to = addressed.as_ref().map(|(_, to)| to);
-        let redelivery = self.queues.policy_for(self.catalog, queue, to);
-        let dead_letter_queue = &self.catalog.qmgr().attributes.dead_letter_queue_name;
-        let has_failed = self.queues.expires_as_failed(self.catalog, queue, entry)
-            || (failed_before_moving && (redelivery.is_some() || dead_letter_queue.is_some()));
-        (has_failed, redelivery, addressed)
-    }
-
-    /// What [`Self::plan_expired`] does with this message.
-    pub(crate) fn expiry_of(
-        &self,
-        step: &Step<'_>,
-        queue: ObjectId,
-        entry: &Entry,
-        row: &MessageRow,
-    ) -> Expiry {
-        match self.expiry_policy(step, queue, entry, &mut row.clone()) {
-            (true, ..) => Expiry::AsFailure,
-            (_, Some(it), _) if it.expiry_action != ExpiryAction::Discard => Expiry::Kept,
-            _ => Expiry::Discarded,
-        }
-    }
-
-    /// Plans the move of a message whose time has passed: what failed before counts as failed, whatever is to become of messages that
-    /// expire.
-    pub(crate) fn plan_expired(
-        &mut self,
-        step: &mut Step<'_>,
-        queue: ObjectId,
-        sequence: Sequence,
-        mut row: Box<MessageRow>,
-        plan: &mut Plan,
-    ) {
-        let Some(entry) = self.queues.entry(queue, sequence) else {
-            return;
-        };
-        let who = self.catalog.myself();
-        if !plan.is_alone
-            && transit::may_be_moving(&entry)
-            && self.expiry_of(step, queue, &entry, &row) == Expiry::AsFailure
-        {
-            // Only the packed row tells of its failure, and planning may have to begin again.
-            return plan.apart.push(Apart {
-                queue,
-                sequence,
-                row: Some(row),
-                why: Leaving::Expired,
-            });
-        }
-        let (has_failed, redelivery, addressed) = self.expiry_policy(step, queue, &entry, &mut row);
-        if has_failed {
-            let failed = Failed::expired(ReasonCode::EXPIRED_AFTER_FAILURE);
-            self.plan_failed(step, queue, sequence, row, failed, plan);
-            return;
-        }
-        let failed = Failed::expired(EXPIRED);
-        match redelivery {
-            Some(r) if r.expiry_action == ExpiryAction::ExpiryQueue => {
-                let (row, to) = match addressed {
-                    Some((row, to)) => (row, Some(to)),
-                    None => (row, None),
-                };
-                let place = (queue, sequence);
-                if !self.prepare_storing(place, &row, &failed, plan) {
-                    return;
-                }
-                let length = u64::from(length_of(&row));
-                let (name, usage) = (&r.expiry_queue, Usage::Expiry);
-                let target = self
-                    .policy_target(step, queue, name, usage, length, plan)
-                    .or_else(|why| self.fallback_queue(step, place, length, plan).ok_or(why));
-                let descriptor = row.descriptor.clone();
-                let descriptor = self.died(step, place, descriptor, &failed, &who, to.as_ref());
-                match (target, descriptor) {
-                    (Ok(target), Some(descriptor)) => {
-                        let moved = Moved {
-                            descriptor,
-                            header: row.header.clone(),
-                            new_body: None,
-                            reason: AccountReason::Expired,
-                            who,
-                        };
-                        self.plan_move(queue, sequence, &row, &target, moved, plan);
-                    }
-                    (Err(why), _) => {
-                        self.dead_letters.note_refusal(self.queues, queue, sequence);
-                        self.plan_hold(step, place, failed, why, plan);
-                    }
-                    (Ok(_), None) => {
-                        self.plan_hold(step, place, failed, ReasonCode::ROUTE_LOOP, plan);
-                    }
-                }
-            }
-            Some(r) if r.expiry_action == ExpiryAction::DeadLetter => {
-                self.plan_failed(step, queue, sequence, row, failed, plan);
-            }
-            Some(_) | None => self.plan_discard(queue, sequence, EXPIRED, who, plan),
-        }
     }
 }

@@ -1,6 +1,7 @@
 //! Plans moves between queues. A plan changes memory and collects one write set (invariant C5), which `moves` appends.
 
 mod edit;
+mod expiry;
 mod failures;
 mod persistence;
 mod redistribution;
@@ -38,7 +39,7 @@ use crate::routes::Routes;
 use crate::topics::Topics;
 use crate::work::BTreeMap;
 
-pub(crate) use failures::Expiry;
+pub(crate) use expiry::Expiry;
 pub(crate) use redrive::Moving;
 pub(crate) use republish::topic_of_origin;
 pub(crate) use undo::restored;
