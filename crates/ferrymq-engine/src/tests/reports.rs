@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ferrymq_objects::{ExpiryAction, RedeliveryPattern, RedeliveryPolicy};
+use ferrymq_objects::{Enabled, ExpiryAction, RedeliveryPattern, RedeliveryPolicy};
 use ferrymq_types::{
     AccountReason, BodyId, CorrelationId, DeadLetterHeader, Message, MessageDescriptor,
     MessageType, Persistence, Priority, ReasonCode, ReportOptions,
@@ -472,6 +472,26 @@ fn regression_an_expiry_report_that_nobody_takes_does_not_hold_its_failed_messag
     w.back_out(C1, unit(1));
     w.pass(Duration::from_secs(30));
     assert_eq!(w.depth("A"), 0);
+}
+
+#[test]
+fn regression_an_unreported_expiry_stays_held_while_there_is_no_dead_letter_queue() {
+    let mut w = World::new();
+    w.alter_local("DLQ", |queue| queue.base.put = Enabled::No);
+    let mut p = asking(EXPIRATION, "data");
+    p.descriptor.expires_at = w.until(Duration::from_secs(1));
+    w.put(p);
+    w.begin(C1, unit(1));
+    w.get_in("A", unit(1));
+    w.back_out(C1, unit(1));
+    w.pass(Duration::from_secs(30));
+    let name = w.qmgr.attributes.dead_letter_queue_name.clone();
+    w.alter(|qmgr| qmgr.attributes.dead_letter_queue_name = None);
+    w.pass(Duration::from_secs(100));
+    w.alter_local("DLQ", |queue| queue.base.put = Enabled::Yes);
+    w.alter(|qmgr| qmgr.attributes.dead_letter_queue_name = name);
+    w.pass(Duration::from_secs(100));
+    assert_eq!(["A", "B", "DLQ"].map(|it| w.depth(it)), [0, 0, 1]);
 }
 
 #[test]

@@ -79,11 +79,12 @@ impl MoveHandler<'_> {
         };
         let requested = message.descriptor.report.expiration();
         let row = Box::new(row_of(message, entry.body));
-        let requested = match planning_handler!(self).expiry_of(step, queue, &entry, &row) {
-            Expiry::AsFailure => RequestedReport::No,
-            Expiry::Kept => beside_original(self.catalog, &message.descriptor, requested),
-            Expiry::Discarded => requested,
-        };
+        let requested =
+            match planning_handler!(self).expiry_of(step, (queue, sequence), &entry, &row) {
+                Expiry::AsFailure => RequestedReport::No,
+                Expiry::Kept => beside_original(self.catalog, &message.descriptor, requested),
+                Expiry::Discarded => requested,
+            };
         let feedback = MessageDescriptor::FEEDBACK_EXPIRATION;
         let report =
             routing_handler!(self).make_report(step, message, requested, feedback, ROW_BYTES);

@@ -26,7 +26,7 @@ impl PlanningHandler<'_> {
     fn expiry_policy(
         &self,
         step: &Step<'_>,
-        queue: ObjectId,
+        (queue, sequence): (ObjectId, Sequence),
         entry: &Entry,
         row: &mut MessageRow,
     ) -> (bool, Option<Redelivery>, Option<Addressed>) {
@@ -36,7 +36,15 @@ impl PlanningHandler<'_> {
         let to = addressed.as_ref().map(|(_, to)| to);
         let redelivery = self.queues.policy_for(self.catalog, queue, to);
         let dead_letter_queue = &self.catalog.qmgr().attributes.dead_letter_queue_name;
+        // It was held instead of being reported, so it waits for a queue that takes it.
+        let held = self
+            .queues
+            .get(queue)
+            .and_then(|q| q.poison().get(&sequence));
+        let is_unreported = entry.reports_expiry
+            && held.is_some_and(|it| it.failed().reason == ReasonCode::EXPIRED_AFTER_FAILURE);
         let has_failed = self.queues.expires_as_failed(self.catalog, queue, entry)
+            || is_unreported
             || (failed_before_moving && (redelivery.is_some() || dead_letter_queue.is_some()));
         (has_failed, redelivery, addressed)
     }
@@ -45,11 +53,11 @@ impl PlanningHandler<'_> {
     pub(crate) fn expiry_of(
         &self,
         step: &Step<'_>,
-        queue: ObjectId,
+        (queue, sequence): (ObjectId, Sequence),
         entry: &Entry,
         row: &MessageRow,
     ) -> Expiry {
-        match self.expiry_policy(step, queue, entry, &mut row.clone()) {
+        match self.expiry_policy(step, (queue, sequence), entry, &mut row.clone()) {
             (true, ..) => Expiry::AsFailure,
             (_, Some(it), _) if it.expiry_action != ExpiryAction::Discard => Expiry::Kept,
             _ => Expiry::Discarded,
@@ -72,7 +80,7 @@ impl PlanningHandler<'_> {
         let who = self.catalog.myself();
         if !plan.is_alone
             && transit::may_be_moving(&entry)
-            && self.expiry_of(step, queue, &entry, &row) == Expiry::AsFailure
+            && self.expiry_of(step, (queue, sequence), &entry, &row) == Expiry::AsFailure
         {
             // Only the packed row tells of its failure, and planning may have to begin again.
             return plan.apart.push(Apart {
@@ -82,7 +90,8 @@ impl PlanningHandler<'_> {
                 why: Leaving::Expired,
             });
         }
-        let (has_failed, redelivery, addressed) = self.expiry_policy(step, queue, &entry, &mut row);
+        let (has_failed, redelivery, addressed) =
+            self.expiry_policy(step, (queue, sequence), &entry, &mut row);
         if has_failed {
             let failed = Failed::expired(ReasonCode::EXPIRED_AFTER_FAILURE);
             self.plan_failed(step, queue, sequence, row, failed, plan);
