@@ -1,5 +1,6 @@
 //! Plans moves between queues. A plan changes memory and collects one write set (invariant C5), which `moves` appends.
 
+mod arrival_report;
 mod edit;
 mod expiry;
 mod failures;
@@ -39,6 +40,7 @@ use crate::routes::Routes;
 use crate::topics::Topics;
 use crate::work::BTreeMap;
 
+pub(crate) use arrival_report::reports_arrival_with_data;
 pub(crate) use expiry::Expiry;
 pub(crate) use redrive::Moving;
 pub(crate) use republish::topic_of_origin;

@@ -33,7 +33,7 @@ pub(crate) struct Moving {
     pub(crate) sequence: Sequence,
     pub(crate) row: Box<MessageRow>,
     pub(crate) entry: Entry,
-    /// All of it, if it is not persistent, is to be published, or goes to a temporary queue.
+    /// All of it, if it is not persistent, is to be published or reported with data, or goes to a temporary queue.
     pub(crate) message: Option<Arc<Message>>,
     pub(crate) origin: Origin,
 }
@@ -332,7 +332,7 @@ impl PlanningHandler<'_> {
     /// Plans that a message goes to a queue: on its way again, or dead if that is what the queue is for.
     pub(super) fn plan_send(
         &mut self,
-        step: &Step<'_>,
+        step: &mut Step<'_>,
         moving: Moving,
         (name, queue_manager): (&QueueName, Option<&QueueManagerName>),
         order: &Order<'_>,
@@ -345,7 +345,7 @@ impl PlanningHandler<'_> {
     /// As [`PlanningHandler::plan_send`], for a name that is resolved.
     fn plan_send_to(
         &mut self,
-        step: &Step<'_>,
+        step: &mut Step<'_>,
         moving: Moving,
         (name, destination): (&QueueName, &Destination),
         is_return: bool,
@@ -398,8 +398,14 @@ impl PlanningHandler<'_> {
                 .get_or_insert_default()
                 .set_intervention(Some(Box::new(done)));
         }
+        let report = if is_dead || order.header || order.dry_run {
+            None
+        } else {
+            self.arrival_report(step, (&moving, target), &message, plan)?
+        };
         let message = on_its_way(self.catalog, step, destination, message);
         self.plan_order(moving, target, message, order, plan)?;
+        self.plan_report(report, plan);
         plan.schedule_last_arrival(due.filter(|_| !order.dry_run), is_persistent);
         Ok(())
     }

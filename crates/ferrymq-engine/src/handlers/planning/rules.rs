@@ -9,7 +9,7 @@ use ferrymq_types::{
 };
 
 use super::redrive::{Moving, Order, Way};
-use super::{Apart, Plan, PlanningHandler, topic_of_origin};
+use super::{Apart, Plan, PlanningHandler, reports_arrival_with_data, topic_of_origin};
 use crate::api::{REMOVED_QUEUE, State, Step};
 use crate::dead_letters::{
     Act, Origin, Verdict, by_rule, failed_on_foreign_route, origin_of, without_header,
@@ -267,7 +267,11 @@ impl PlanningHandler<'_> {
                 act == Act::Cycle && topic_of_origin(self.catalog, &row, &origin).is_some();
             let demotes =
                 matches!(act, Act::Cycle | Act::Fault) && origin.is_temporary(self.catalog);
-            if (publishes || demotes) && !self.prepare_body(step, (queue, sequence), plan) {
+            let reports = matches!(act, Act::Cycle | Act::Forward)
+                && reports_arrival_with_data(self.catalog, &row);
+            if (publishes || demotes || reports)
+                && !self.prepare_body(step, (queue, sequence), plan)
+            {
                 return;
             }
             let rule = verdict.rule.as_ref();

@@ -29,7 +29,9 @@ use crate::dead_letters::{Absence, DeadLetters, Origin, Surveyed, embedded_heade
 use crate::entry::Entry;
 use crate::events::Events;
 use crate::handlers::moves::move_handler;
-use crate::handlers::planning::{Moving, Plan, planning_handler, topic_of_origin};
+use crate::handlers::planning::{
+    Moving, Plan, planning_handler, reports_arrival_with_data, topic_of_origin,
+};
 use crate::jobs::Jobs;
 use crate::journal::Journal;
 use crate::limits::{MOVE_BYTES_MAX, SELECTION_ROWS_MAX};
@@ -109,7 +111,7 @@ impl Move {
         }
     }
 
-    /// Whether a message must be read whole: no store keeps its body before or after the move, or it may be published.
+    /// Whether a message must be read whole: no store keeps its body before or after the move, or it may be published or reported.
     fn needs_body(
         &self,
         catalog: &Catalog,
@@ -117,12 +119,14 @@ impl Move {
         entry: &Entry,
         origin: &Origin,
     ) -> bool {
-        let may_publish = matches!(
+        let may_deliver = matches!(
             self.to,
             MoveTo::Origin | MoveTo::Queue(_) | MoveTo::Forward { .. }
         );
         self.takes_bytes() && (!entry.is_persistent() || self.may_demote(catalog, row, origin))
-            || may_publish && topic_of_origin(catalog, row, origin).is_some()
+            || may_deliver
+                && (topic_of_origin(catalog, row, origin).is_some()
+                    || reports_arrival_with_data(catalog, row))
     }
 }
 

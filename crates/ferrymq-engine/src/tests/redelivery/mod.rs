@@ -2,6 +2,7 @@
 
 mod adoption;
 mod alerts;
+mod arrival_reports;
 mod dead_groups;
 mod elsewhere;
 mod ended_queues;

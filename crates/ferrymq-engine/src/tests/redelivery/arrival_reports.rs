@@ -1,0 +1,64 @@
+//! A dead letter confirms its arrival when it first reaches a destination.
+
+use ferrymq_types::MessageDescriptor;
+
+use super::exact_undo::operate;
+use super::moves::request;
+use super::stored_fields::bind_as;
+use super::*;
+use crate::{MoveTo, Put};
+
+const COA: u32 = 0x100;
+
+fn asking(queue: &str, report: u32) -> Put {
+    let mut message = put(queue, &"x".repeat(200));
+    message.descriptor.report = ReportOptions::from_bits(report);
+    message.descriptor.reply_to_queue = "B".into();
+    message
+}
+
+fn report_lengths(w: &mut World) -> Vec<usize> {
+    let reports = w.browse("B");
+    let is_arrival = |it: &MessageDescriptor| it.feedback == MessageDescriptor::FEEDBACK_COA;
+    assert!(reports.iter().all(|it| is_arrival(&it.message.descriptor)));
+    Vec::from_iter(reports.iter().map(|it| it.message.body.len()))
+}
+
+#[test]
+fn regression_the_retry_of_a_receivers_dead_letter_confirms_its_arrival_once() {
+    for (data, length) in [(1, 0), (3, 100), (7, 200)] {
+        for case in 0..8 {
+            let [is_named, is_cached, is_full] = [1, 2, 4].map(|it| case & it != 0);
+            let w = &mut World::new();
+            w.alter_local("A", |queue| queue.backout_threshold = 1);
+            bind_as(w, "");
+            let mut message = asking("DLQ", COA * data);
+            let (d, full) = (&mut message.descriptor, ReasonCode::Q_FULL);
+            message.header =
+                DeadLetterHeader::wrap(d, &message.header, full, "A", "QM1", "IN", w.now);
+            w.done_put(C2, Request::Put(Box::new(message)));
+            if !is_cached {
+                w.crash();
+            }
+            w.input(Input::SpaceChanged {
+                puts_allowed: !is_full,
+            });
+            let to = if is_named {
+                MoveTo::Queue(queue_name("A"))
+            } else {
+                MoveTo::Origin
+            };
+            assert_eq!(operate(w, request("DLQ", to), 1, None), 1);
+            w.crash();
+            let expected = [if is_full { length.min(100) } else { length }];
+            assert_eq!(report_lengths(w), expected, "{data} {case}");
+
+            // It has arrived before its next failure.
+            w.begin(C1, unit(1));
+            w.get_in("A", unit(1));
+            w.back_out(C1, unit(1));
+            assert_eq!(operate(w, request("DLQ", MoveTo::Origin), 2, None), 1);
+            assert_eq!(report_lengths(w), expected, "{data} {case}");
+        }
+    }
+}
