@@ -1,10 +1,10 @@
 //! The arrival report of a dead letter that reaches a destination for the first time.
 
-use bytes::Bytes;
-use ferrymq_objects::LocalQueue;
-use ferrymq_types::{Message, MessageDescriptor, MessageRow, ReasonCode, RequestedReport};
+use ferrymq_types::{
+    Message, MessageDescriptor, MessageRow, ObjectId, ReasonCode, RequestedReport,
+};
 
-use super::{Moving, Plan, PlanningHandler};
+use super::{Plan, PlanningHandler};
 use crate::api::Step;
 use crate::catalog::Catalog;
 use crate::dead_letters::dead_letter_header;
@@ -16,65 +16,50 @@ use crate::handlers::routing::{Report, beside_original, routing_handler};
 const AUTHOR_LENGTH: usize = 28;
 
 /// The report that is still due, if a receiver or this queue manager dead-lettered the message instead of putting it.
-fn due_report(catalog: &Catalog, row: &MessageRow) -> RequestedReport {
+pub(crate) fn due_arrival_report(catalog: &Catalog, row: &MessageRow) -> RequestedReport {
     let requested = row.descriptor.report.confirm_on_arrival();
     let was_refused = || {
-        let author = dead_letter_header(row)?.put_application_name;
+        let record = row.descriptor.failure.as_deref();
+        // A move to another dead-letter queue leaves only the record.
+        let by = record
+            .and_then(|it| it.local_death())
+            .map(|it| it.by.as_str());
+        let receiver = record.and_then(|it| it.intervention.as_ref()?.refusal.as_ref());
+        let header = dead_letter_header(row).map(|it| it.put_application_name);
         let me = catalog.qmgr().attributes.name.as_str();
-        let done = row
-            .descriptor
-            .failure
-            .as_ref()
-            .and_then(|it| it.intervention.as_ref());
-        let receiver = done.and_then(|it| it.refusal.as_ref());
-        Some(
-            author.chars().eq(me.chars().take(AUTHOR_LENGTH))
-                || receiver.is_some_and(|it| it.channel.as_str() == author),
-        )
+        let mut authors = by.into_iter().chain(header.as_deref());
+        authors.any(|it| it.chars().eq(me.chars().take(AUTHOR_LENGTH)))
+            || receiver.is_some_and(|it| by == Some(&format!("channel {}", it.channel)))
     };
-    if requested != RequestedReport::No && was_refused() == Some(true) {
+    if requested != RequestedReport::No && was_refused() {
         requested
     } else {
         RequestedReport::No
     }
 }
 
-/// Whether that report carries data, so that the dead letter must be read whole.
-pub(crate) fn reports_arrival_with_data(catalog: &Catalog, row: &MessageRow) -> bool {
-    matches!(
-        due_report(catalog, row),
-        RequestedReport::WithData | RequestedReport::WithFullData
-    )
-}
-
 impl PlanningHandler<'_> {
-    /// Makes the report about a dead letter as it will be on `target`, and reserves its room in the plan.
+    /// Makes the report about a dead letter that has `arrived` on `target`, and reserves its room in the plan.
     pub(super) fn arrival_report(
         &mut self,
         step: &mut Step<'_>,
-        (moving, target): (&Moving, &LocalQueue),
-        (descriptor, header): &(MessageDescriptor, Bytes),
+        (row, target): (&MessageRow, ObjectId),
+        arrived: impl FnOnce() -> Message,
         plan: &mut Plan,
     ) -> Result<Option<Report>, ReasonCode> {
-        let requested = due_report(self.catalog, &moving.row);
-        if requested == RequestedReport::No
-            || !self.queues.is_destination(self.catalog, target.base.id)
-        {
+        let requested = due_arrival_report(self.catalog, row);
+        if requested == RequestedReport::No || !self.queues.is_destination(self.catalog, target) {
             return Ok(None);
         }
-        let arrived = Message {
-            descriptor: descriptor.clone(),
-            header: header.clone(),
-            body: moving
-                .message
-                .as_ref()
-                .map(|it| it.body.clone())
-                .unwrap_or_default(),
-        };
-        let requested = beside_original(self.catalog, descriptor, requested);
+        let arrived = arrived();
+        let requested = beside_original(self.catalog, &arrived.descriptor, requested);
         let feedback = MessageDescriptor::FEEDBACK_COA;
         let report =
             routing_handler!(self).make_report(step, &arrived, requested, feedback, ROW_BYTES);
+        if matches!(&report, Some(Report::To { queue, .. }) if self.is_filled_by(plan, *queue)) {
+            plan.is_full = true;
+            return Err(ReasonCode::SYNCPOINT_LIMIT_REACHED);
+        }
         if requested == RequestedReport::WithFullData {
             let bytes = report.as_ref().map_or(0, Report::write_bytes);
             let room = Room {
@@ -85,5 +70,16 @@ impl PlanningHandler<'_> {
             self.reserve_bytes(room, false, plan)?;
         }
         Ok(report)
+    }
+
+    /// Whether the reports of a plan use up the room on a queue. Its depth counts them only after the plan.
+    fn is_filled_by(&self, plan: &Plan, queue: ObjectId) -> bool {
+        let planned = plan.reports.iter().filter(|it| it.0 == queue).count() as u64;
+        planned > 0
+            && self.queues.get(queue).is_some_and(|q| {
+                let depth = q.depth().saturating_add(planned);
+                q.definition()
+                    .is_some_and(|it| depth >= u64::from(it.max_depth))
+            })
     }
 }

@@ -27,6 +27,16 @@ impl PlanningHandler<'_> {
         plan: &mut Plan,
     ) -> Result<(), ReasonCode> {
         let (target, replacement) = self.address_edited(step, &moving, edited, order, plan)?;
+        let arrival = match &replacement {
+            Replacement::Put(Report::To { queue, message }) if !order.dry_run => self
+                .arrival_report(
+                    step,
+                    (&moving.row, *queue),
+                    || Message::clone(message),
+                    plan,
+                )?,
+            Replacement::Put(_) | Replacement::Publication(_) => None,
+        };
         let note = Note {
             message_id: moving.entry.message_id,
             from: moving.from.clone(),
@@ -59,6 +69,7 @@ impl PlanningHandler<'_> {
                     entry.is_demoted = is_sent_persistent && !entry.is_persistent();
                 }
                 plan.schedule_last_report(due);
+                self.plan_report(arrival, plan);
             }
             Replacement::Publication(copies) => self.plan_copies(step.now, copies, plan),
         }

@@ -40,7 +40,7 @@ use crate::routes::Routes;
 use crate::topics::Topics;
 use crate::work::BTreeMap;
 
-pub(crate) use arrival_report::reports_arrival_with_data;
+pub(crate) use arrival_report::due_arrival_report;
 pub(crate) use expiry::Expiry;
 pub(crate) use redrive::Moving;
 pub(crate) use republish::topic_of_origin;

@@ -401,7 +401,13 @@ impl PlanningHandler<'_> {
         let report = if is_dead || order.header || order.dry_run {
             None
         } else {
-            self.arrival_report(step, (&moving, target), &message, plan)?
+            let body = moving.message.as_ref().map(|it| it.body.clone());
+            let arrived = || Message {
+                descriptor: message.0.clone(),
+                header: message.1.clone(),
+                body: body.unwrap_or_default(),
+            };
+            self.arrival_report(step, (&moving.row, target.base.id), arrived, plan)?
         };
         let message = on_its_way(self.catalog, step, destination, message);
         self.plan_order(moving, target, message, order, plan)?;

@@ -5,11 +5,11 @@ use std::time::Duration;
 use ferrymq_objects::{DeadLetterRule, Queue, SYSTEM_DEAD_LETTER_QUEUE, Usage};
 use ferrymq_types::{
     AccountReason, Change, HOPS_MAX, MessageRow, MoveExpiry, ObjectId, QueueName, ReasonCode,
-    Sequence,
+    RequestedReport, Sequence,
 };
 
 use super::redrive::{Moving, Order, Way};
-use super::{Apart, Plan, PlanningHandler, reports_arrival_with_data, topic_of_origin};
+use super::{Apart, Plan, PlanningHandler, due_arrival_report, topic_of_origin};
 use crate::api::{REMOVED_QUEUE, State, Step};
 use crate::dead_letters::{
     Act, Origin, Verdict, by_rule, failed_on_foreign_route, origin_of, without_header,
@@ -268,7 +268,7 @@ impl PlanningHandler<'_> {
             let demotes =
                 matches!(act, Act::Cycle | Act::Fault) && origin.is_temporary(self.catalog);
             let reports = matches!(act, Act::Cycle | Act::Forward)
-                && reports_arrival_with_data(self.catalog, &row);
+                && due_arrival_report(self.catalog, &row) != RequestedReport::No;
             if (publishes || demotes || reports)
                 && !self.prepare_body(step, (queue, sequence), plan)
             {

@@ -13,8 +13,8 @@ use std::sync::Arc;
 use ferrymq_deadletter::cause_hash;
 use ferrymq_selector::QueuedFields;
 use ferrymq_types::{
-    DeadLetter, Message, MessageDescriptor, MessageRow, ObjectId, Position, ReasonCode, Sequence,
-    Timestamp,
+    DeadLetter, Message, MessageDescriptor, MessageRow, ObjectId, Position, ReasonCode,
+    RequestedReport, Sequence, Timestamp,
 };
 
 use super::handler;
@@ -30,7 +30,7 @@ use crate::entry::Entry;
 use crate::events::Events;
 use crate::handlers::moves::move_handler;
 use crate::handlers::planning::{
-    Moving, Plan, planning_handler, reports_arrival_with_data, topic_of_origin,
+    Moving, Plan, due_arrival_report, planning_handler, topic_of_origin,
 };
 use crate::jobs::Jobs;
 use crate::journal::Journal;
@@ -126,7 +126,10 @@ impl Move {
         self.takes_bytes() && (!entry.is_persistent() || self.may_demote(catalog, row, origin))
             || may_deliver
                 && (topic_of_origin(catalog, row, origin).is_some()
-                    || reports_arrival_with_data(catalog, row))
+                    || matches!(
+                        due_arrival_report(catalog, row),
+                        RequestedReport::WithData | RequestedReport::WithFullData
+                    ))
     }
 }
 

@@ -17,6 +17,14 @@ fn asking(queue: &str, report: u32) -> Put {
     message
 }
 
+/// The receiver `IN` dead-letters a message for `A`.
+fn refuse(w: &mut World, report: u32) {
+    let mut message = asking("DLQ", report);
+    let (d, full) = (&mut message.descriptor, ReasonCode::Q_FULL);
+    message.header = DeadLetterHeader::wrap(d, &message.header, full, "A", "QM1", "IN", w.now);
+    w.done_put(C2, Request::Put(Box::new(message)));
+}
+
 fn report_lengths(w: &mut World) -> Vec<usize> {
     let reports = w.browse("B");
     let is_arrival = |it: &MessageDescriptor| it.feedback == MessageDescriptor::FEEDBACK_COA;
@@ -32,11 +40,7 @@ fn regression_the_retry_of_a_receivers_dead_letter_confirms_its_arrival_once() {
             let w = &mut World::new();
             w.alter_local("A", |queue| queue.backout_threshold = 1);
             bind_as(w, "");
-            let mut message = asking("DLQ", COA * data);
-            let (d, full) = (&mut message.descriptor, ReasonCode::Q_FULL);
-            message.header =
-                DeadLetterHeader::wrap(d, &message.header, full, "A", "QM1", "IN", w.now);
-            w.done_put(C2, Request::Put(Box::new(message)));
+            refuse(w, COA * data);
             if !is_cached {
                 w.crash();
             }
@@ -61,4 +65,30 @@ fn regression_the_retry_of_a_receivers_dead_letter_confirms_its_arrival_once() {
             assert_eq!(report_lengths(w), expected, "{data} {case}");
         }
     }
+}
+
+#[test]
+fn regression_a_parked_dead_letter_still_confirms_its_arrival() {
+    let w = &mut World::new();
+    w.alter_local("XQ", |queue| queue.usage = Usage::DeadLetter);
+    bind_as(w, "");
+    refuse(w, COA);
+    assert_eq!(
+        operate(w, request("DLQ", MoveTo::Queue(queue_name("XQ"))), 1, None),
+        1
+    );
+    assert_eq!(w.depth("B"), 0);
+    assert_eq!(operate(w, request("XQ", MoveTo::Origin), 2, None), 1);
+    assert_eq!(report_lengths(w), [0]);
+}
+
+#[test]
+fn regression_a_page_of_retries_ends_when_its_reports_fill_their_queue() {
+    let w = &mut World::new();
+    w.alter_local("B", |queue| queue.max_depth = 2);
+    bind_as(w, "");
+    (0..5).for_each(|_| refuse(w, COA));
+    assert_eq!(operate(w, request("DLQ", MoveTo::Origin), 1, None), 2);
+    assert_eq!(operate(w, request("DLQ", MoveTo::Origin), 2, None), 3);
+    assert_eq!(["A", "B", "DLQ"].map(|it| w.depth(it)), [5, 2, 3]);
 }
