@@ -1,7 +1,7 @@
 //! The arrival report of a dead letter that reaches a destination for the first time.
 
 use ferrymq_types::{
-    Message, MessageDescriptor, MessageRow, ObjectId, ReasonCode, RequestedReport,
+    Message, MessageDescriptor, MessageRow, ObjectId, ReasonCode, RequestedReport, Sequence,
 };
 
 use super::{Plan, PlanningHandler};
@@ -11,6 +11,7 @@ use crate::dead_letters::dead_letter_header;
 use crate::entry::ROW_BYTES;
 use crate::handlers::publish::Room;
 use crate::handlers::routing::{Report, beside_original, routing_handler};
+use crate::queues::EXPIRED;
 
 /// The characters of its author's name that a dead-letter header holds.
 const AUTHOR_LENGTH: usize = 28;
@@ -21,14 +22,17 @@ pub(crate) fn due_arrival_report(catalog: &Catalog, row: &MessageRow) -> Request
     let was_refused = || {
         let record = row.descriptor.failure.as_deref();
         // A move to another dead-letter queue leaves only the record.
-        let by = record
-            .and_then(|it| it.local_death())
-            .map(|it| it.by.as_str());
+        let death = record.and_then(|it| it.local_death());
+        let by = death.map(|it| it.by.as_str());
+        let was_never_queued = death.is_some_and(|it| {
+            it.sequence == Sequence::ZERO && it.failed == 0 && it.reason != EXPIRED
+        });
         let receiver = record.and_then(|it| it.intervention.as_ref()?.refusal.as_ref());
         let header = dead_letter_header(row).map(|it| it.put_application_name);
         let me = catalog.qmgr().attributes.name.as_str();
         let mut authors = by.into_iter().chain(header.as_deref());
         authors.any(|it| it.chars().eq(me.chars().take(AUTHOR_LENGTH)))
+            || was_never_queued && by == Some(&catalog.myself())
             || receiver.is_some_and(|it| by == Some(&format!("channel {}", it.channel)))
     };
     if requested != RequestedReport::No && was_refused() {

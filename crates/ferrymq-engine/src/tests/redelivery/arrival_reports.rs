@@ -1,10 +1,11 @@
 //! A dead letter confirms its arrival when it first reaches a destination.
 
-use ferrymq_types::MessageDescriptor;
+use ferrymq_types::{AttributeValue, MessageDescriptor};
 
 use super::exact_undo::operate;
 use super::moves::request;
 use super::stored_fields::bind_as;
+use super::subscribers::{TOPIC, publication, subscribe};
 use super::*;
 use crate::{MoveTo, Put};
 
@@ -91,4 +92,34 @@ fn regression_a_page_of_retries_ends_when_its_reports_fill_their_queue() {
     assert_eq!(operate(w, request("DLQ", MoveTo::Origin), 1, None), 2);
     assert_eq!(operate(w, request("DLQ", MoveTo::Origin), 2, None), 3);
     assert_eq!(["A", "B", "DLQ"].map(|it| w.depth(it)), [5, 2, 3]);
+}
+
+#[test]
+fn regression_a_parked_copy_confirms_its_arrival_only_if_its_subscription_refused_it() {
+    let w = &mut World::new();
+    w.alter_local("XQ", |queue| queue.usage = Usage::DeadLetter);
+    let queue = subscribe(w, TOPIC, true);
+    let limits = ["MAXDEPTH", "BOTHRESH"].map(|it| (it, AttributeValue::Number(1)));
+    let alter = Request::AlterQueue {
+        queue: queue_name(&queue),
+        attributes: limits.into_iter().collect(),
+    };
+    w.answer(C1, alter).1.unwrap();
+    w.put(publication("first"));
+    w.put(Put {
+        object: publication("").object,
+        ..asking("A", COA)
+    });
+    assert_eq!(w.get_text(&queue), "first");
+    for (number, reports) in [(1, 0), (2, 1)] {
+        let id = u64::from(number) * 2;
+        assert_eq!(
+            operate(w, request("DLQ", MoveTo::Queue(queue_name("XQ"))), id, None),
+            1
+        );
+        assert_eq!(w.depth("B"), reports);
+        assert_eq!(operate(w, request("XQ", MoveTo::Origin), id + 1, None), 1);
+        assert_eq!(report_lengths(w), [0]);
+        fail_once(w, &queue, number);
+    }
 }
