@@ -25,7 +25,9 @@ pub(crate) fn due_arrival_report(catalog: &Catalog, row: &MessageRow) -> Request
         let death = record.and_then(|it| it.local_death());
         let by = death.map(|it| it.by.as_str());
         let was_never_queued = death.is_some_and(|it| {
-            it.sequence == Sequence::ZERO && it.failed == 0 && it.reason != EXPIRED
+            it.sequence == Sequence::ZERO
+                && it.failed == 0
+                && ![EXPIRED, ReasonCode::EXPIRED_AFTER_FAILURE].contains(&it.reason)
         });
         let receiver = record.and_then(|it| it.intervention.as_ref()?.refusal.as_ref());
         let header = dead_letter_header(row).map(|it| it.put_application_name);
