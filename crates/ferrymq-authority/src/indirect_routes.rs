@@ -141,6 +141,7 @@ impl IndirectRoutes {
             let tree = OnceLock::new();
             for subscription in KeptObject::subscriptions(owner) {
                 if let Ok(terms) = subscription.terms(owner)
+                    && !terms.request_only
                     && let Some((queue, queue_manager)) = &terms.destination
                 {
                     let topics = topics_of(tree.get_or_init(|| TopicTree::new(owner)), &terms);

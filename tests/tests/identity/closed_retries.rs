@@ -70,6 +70,7 @@ fn regression_a_defined_subscription_opens_its_destination_only_to_its_publisher
              DEFINE TOPIC(SPORT) TOPICSTR('sport')
              DEFINE TOPIC(OFF) TOPICSTR('news/off') PUB(DISABLED)
              DEFINE TOPIC(OWN) TOPICSTR('news/own') WILDCARD(BLOCK)
+             DEFINE SUB(ASKED) TOPICSTR('sport') DEST(FEED) REQONLY(YES)
              DEFINE SUB(FEED) TOPICSTR('news/+') DEST(FEED)
              SET AUTHREC PROFILE(SYSTEM.BASE.TOPIC) OBJTYPE(TOPIC) GROUP('Applications') AUTHRMV(PUB)"
         ),
