@@ -1,4 +1,4 @@
-//! rustfmt and clippy for the lines written since the first release, the linters of the other languages, and the API guard.
+//! rustfmt and clippy for the lines written since the first release, the linters of the other languages, and the check of the Python API.
 //!
 //! Older lines are not gated, so that a new compiler's lints do not force changes to released code.
 
@@ -37,15 +37,9 @@ pub(crate) fn run(workspace: &Workspace) -> Result<(), Outcome> {
     let python = Python::prepare(workspace)?;
     python.lint()?;
     crate::amqp_clients::lint(workspace)?;
-    let api = [
-        "Cargo.lock",
-        "Cargo.toml",
-        "clients/python",
-        "crates",
-        "proto",
-        "xtask",
-    ];
-    workspace.if_changed("api", &api, || crate::api::check(workspace, &python))?;
+    workspace.if_changed("api", &["clients/python", "xtask"], || {
+        workspace.step(&mut python.compare_api(crate::release::LAST))
+    })?;
     workspace.print_times();
     Ok(())
 }

@@ -1,7 +1,6 @@
 //! What a developer runs: `cargo xtask <command>`. Depends on next to nothing, so that it is there in seconds.
 
 mod amqp_clients;
-mod api;
 mod bench;
 mod build;
 mod chaos;
@@ -48,7 +47,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ),
     (
         "lint",
-        "run rustfmt, clippy, ruff, mypy, PMD and ESLint, and compare the public API with the last release (CI runs this first)",
+        "run rustfmt, clippy, ruff, mypy, PMD and ESLint, and compare the Python API with the last release (CI runs this first)",
     ),
     (
         "tidy",

@@ -3,7 +3,7 @@
 use crate::run::{Workspace, stdout};
 
 pub(crate) const FIRST: &str = "e610faf";
-pub(crate) const LAST: &str = "47023ef";
+pub(crate) const LAST: &str = "c3ee5f7e";
 
 /// The output of a git command that reads a release.
 pub(crate) fn git(workspace: &Workspace, arguments: &[&str]) -> Result<String, String> {
