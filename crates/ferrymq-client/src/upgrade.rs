@@ -14,6 +14,8 @@ pub struct UpgradeState {
     pub awaits_confirmation: bool,
     /// While those features are off: a sentence for each node that is older or does not answer.
     pub obstacles: Vec<String>,
+    /// The enabled command version, or 0 from a node of release 0.3.0.
+    pub command_version: u32,
 }
 
 impl Admin<'_> {
@@ -31,6 +33,7 @@ impl Admin<'_> {
             release: it.release,
             awaits_confirmation: it.awaits_confirmation,
             obstacles: it.obstacles,
+            command_version: it.command_version,
         }))
     }
 

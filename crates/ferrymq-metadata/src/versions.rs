@@ -6,7 +6,7 @@ use std::time::Duration;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::time::{Instant, sleep, timeout};
 
-use ferrymq_objects::{Command, CommandError};
+use ferrymq_objects::{Command, CommandError, Definitions};
 
 use crate::codec;
 use crate::error::ProposeError;
@@ -86,6 +86,25 @@ impl Metadata {
         )
         .await?;
         log_enabled(version);
+        Ok(())
+    }
+
+    /// Enables this release's commands if no queue manager exists yet, so that the first ones get its defaults even while a node is down.
+    ///
+    /// # Errors
+    /// As [`Self::propose`].
+    pub async fn enable_in_new_cluster(&self) -> Result<(), ProposeError> {
+        let is_new = |it: &Definitions| {
+            it.command_version == Command::VERSION_AT_FIRST && it.queue_managers.is_empty()
+        };
+        if is_new(&self.definitions()) {
+            let current = Box::pin(self.current()).await;
+            let current = current.map_err(|error| ProposeError::NoQuorum(error.to_string()))?;
+            if is_new(&current) {
+                let raised = codec::encode_raised_version(Command::VERSION);
+                Box::pin(self.inner.propose_encoded(raised)).await?;
+            }
+        }
         Ok(())
     }
 

@@ -47,7 +47,10 @@ pub struct Author {
 
 impl Command {
     /// The newest version that this code writes. It understands every version up to this one.
-    pub const VERSION: u32 = 13;
+    pub const VERSION: u32 = 14;
+
+    /// The first version in which the default objects and the base topic of a new queue manager have `DEFPSIST(YES)`.
+    pub(crate) const VERSION_OF_PERSISTENT_DEFAULTS: u32 = 14;
 
     /// The first version that writes revision 1 of a store: the undo state, refusal and transmission queue of a message, and shared
     /// bodies among saved messages.

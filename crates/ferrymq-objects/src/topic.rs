@@ -73,7 +73,7 @@ pub struct TopicAttributes {
 }
 
 impl TopicAttributes {
-    /// What a new queue manager's base topic says.
+    /// The values of attributes that the base topic leaves open.
     fn built_in() -> Self {
         let model = |name| QueueName::new(name).expect("a constant that is a name");
         Self {
@@ -156,11 +156,15 @@ impl TopicAttributes {
 
 impl KeptObject {
     /// The base topic of a new queue manager: it says everything.
-    pub(crate) fn base_topic(created: Timestamp) -> Self {
+    pub(crate) fn base_topic(created: Timestamp, default_persistence: Persistence) -> Self {
         let name = KeptName::new(KeptKind::Topic, BASE_TOPIC).expect("a constant that is a name");
         let mut object = Self::with_defaults(name);
         object.altered = created;
-        for (keyword, value) in TopicAttributes::built_in().displayed() {
+        let attributes = TopicAttributes {
+            default_persistence,
+            ..TopicAttributes::built_in()
+        };
+        for (keyword, value) in attributes.displayed() {
             let set = object.set(keyword, &value);
             set.expect("a constant that the attribute takes");
         }

@@ -277,22 +277,20 @@ END
 }
 
 #[test]
-fn regression_a_first_start_does_not_serve_without_a_deferred_restriction() {
+fn a_first_start_gets_the_newest_defaults_and_commands_while_a_node_is_down() {
     let script = r#"
         ferrymq init c --nodes 3 --port $port >/dev/null
         elect_after 2s c
         echo "SET AUTHREC PROFILE('pay-slips') OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(NONE)" >>c/node1/objects.mqsc
+        echo "DEFINE QLOCAL('pay-slips')" >>c/node1/objects.mqsc
         serve() { ferrymq serve --config c/node$1/ferrymq.toml >$1.log 2>&1 & }
         serve 2; serve 1
-        eventually 'grep FMQ9108W 1.log && grep FMQ9043I 2.log'
-        serve 3
         eventually 'grep FMQ9043I 1.log'
-        grep -o 'FMQ9108W\|FMQ9100I\|FMQ9043I' 1.log
+        source c/admin.env
+        ferrymq mqsc -m QM1 -e "DISPLAY AUTHREC PROFILE('pay-slips')" | grep -F 'AUTHLIST(NONE)'
+        ferrymq mqsc -m QM1 -e "DISPLAY QLOCAL('pay-slips') DEFPSIST"
     "#;
-    assert_has(
-        &shell::run(&Home::new(), script),
-        "FMQ9108W\nFMQ9100I\nFMQ9043I",
-    );
+    assert_has(&shell::run(&Home::new(), script), "DEFPSIST(YES)");
 }
 
 #[test]

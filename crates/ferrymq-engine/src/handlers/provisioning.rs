@@ -5,8 +5,8 @@ use std::sync::Arc;
 use ferrymq_authority::is_own_queue_name;
 use ferrymq_objects::{Attributes, DefinitionType, LocalQueue, ModelQueue, Queue, Usage};
 use ferrymq_types::{
-    ATTRIBUTE_MAX, AttributeValue, Change, MESSAGE_LENGTH_MAX, ObjectId, Position, QueueName,
-    ReasonCode, Sequence, Timestamp,
+    ATTRIBUTE_MAX, AttributeValue, Change, MESSAGE_LENGTH_MAX, ObjectId, Persistence, Position,
+    QueueName, ReasonCode, Sequence, Timestamp,
 };
 
 use super::handler;
@@ -128,6 +128,7 @@ impl ProvisioningHandler<'_> {
         now: Timestamp,
     ) -> Result<(LocalQueue, Change), ReasonCode> {
         let mut definition = LocalQueue::with_defaults(name);
+        definition.base.default_persistence = Persistence::Persistent;
         definition.usage = usage;
         definition.max_depth = ATTRIBUTE_MAX;
         definition.max_message_length = MESSAGE_LENGTH_MAX;

@@ -103,6 +103,9 @@ impl ModelQueue {
         queue.base.name = name;
         queue.base.altered = now;
         queue.created = now;
+        if queue.definition_type.is_temporary() {
+            queue.base.default_persistence = Persistence::NonPersistent;
+        }
         queue
     }
 }

@@ -171,7 +171,7 @@ pub struct QueueBase {
     pub put: Enabled,
     /// `DEFPRTY`. Default 0.
     pub default_priority: Priority,
-    /// `DEFPSIST`. Default `NO`. The first definition on the path counts.
+    /// `DEFPSIST`. The default objects have `YES`, or `NO` before command version 14. The first definition on the path counts.
     pub default_persistence: Persistence,
     /// `CAPEXPRY`, in tenths of a second in MQSC: how long a message that is put through it lasts at most; `None` is `NOLIMIT`, the
     /// default. The lowest on the path counts.

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use ferrymq_types::{
-    ATTRIBUTE_MAX, ChannelName, MESSAGE_LENGTH_MAX, ObjectId, ProcessName, QueueName, Timestamp,
+    ATTRIBUTE_MAX, ChannelName, MESSAGE_LENGTH_MAX, ObjectId, Persistence, ProcessName, QueueName,
+    Timestamp,
 };
 
 use crate::{
@@ -75,6 +76,11 @@ impl QueueManager {
             id
         };
         let queue_name = |t| QueueName::new(t).expect("a constant that is a name");
+        let persistence = if version >= Command::VERSION_OF_PERSISTENT_DEFAULTS {
+            Persistence::Persistent
+        } else {
+            Persistence::NonPersistent
+        };
         let mut queues = ObjectMap::new();
         let mut channels = ObjectMap::new();
         let mut processes = ObjectMap::new();
@@ -84,6 +90,7 @@ impl QueueManager {
                 ObjectClass::Queue => {
                     if let Some(mut queue) = Queue::with_defaults(kind, queue_name(default)) {
                         queue.base_mut().id = take_id();
+                        queue.base_mut().default_persistence = persistence;
                         add_queue(&mut queues, queue, created);
                     }
                 }
@@ -123,6 +130,7 @@ impl QueueManager {
         // Our own rule: what cannot be delivered must fit, whatever its size.
         let mut dead_letters = LocalQueue::with_defaults(queue_name(SYSTEM_DEAD_LETTER_QUEUE));
         dead_letters.base.id = take_id();
+        dead_letters.base.default_persistence = persistence;
         dead_letters.max_depth = ATTRIBUTE_MAX;
         dead_letters.max_message_length = MESSAGE_LENGTH_MAX;
         add_queue(&mut queues, Queue::Local(dead_letters), created);
@@ -132,7 +140,7 @@ impl QueueManager {
             kept.insert(object.name.clone(), object);
         }
         if version >= Command::VERSION_OF_TOPICS {
-            let mut base = KeptObject::base_topic(created);
+            let mut base = KeptObject::base_topic(created, persistence);
             base.id = take_id();
             kept.insert(base.name.clone(), base);
             for durable in [true, false] {

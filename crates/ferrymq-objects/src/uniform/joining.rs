@@ -43,6 +43,19 @@ impl Sharing<'_> {
                 }
             }
         }
+        if self.definitions.command_version >= crate::Command::VERSION_OF_PERSISTENT_DEFAULTS {
+            // So are its system queues and its base topic.
+            for (name, queue) in &joiner.queues {
+                if new.queues.contains_key(name) && queue.base().altered == own.created {
+                    new.queues.insert(name.clone(), queue.clone());
+                }
+            }
+            for (name, object) in &joiner.kept {
+                if new.kept.contains_key(name) && object.altered == own.created {
+                    new.kept.insert(name.clone(), object.clone());
+                }
+            }
+        }
         if self.definitions.command_version >= crate::Command::VERSION_OF_MANY_HANDLES
             && own.max_handles == crate::QueueManagerAttributes::MANY_HANDLES
         {

@@ -157,8 +157,10 @@ fn check_confirmed(
             .map_or(0, |it| it.suited_to(enabled).version())
     };
     let deferred = Vec::from_iter(steps.iter().filter(|it| version(it) > enabled).cloned());
-    let needs_confirmation =
-        metadata.awaits_confirmation() && deferred.iter().any(|it| version(it) >= Command::VERSION);
+    let needs_confirmation = metadata.awaits_confirmation()
+        && deferred
+            .iter()
+            .any(|it| version(it) >= Command::VERSION_OF_PLANS);
     match first_restriction(server, name, &deferred).filter(|_| needs_confirmation) {
         Some(step) => Err(failed(
             &step.origin,

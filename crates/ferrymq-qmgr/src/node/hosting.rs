@@ -160,7 +160,11 @@ impl Node {
             action,
         );
         loop {
-            match host.metadata().propose(&command).await {
+            let proposed = async {
+                host.metadata().enable_in_new_cluster().await?;
+                host.metadata().propose(&command).await
+            };
+            match Box::pin(proposed).await {
                 Ok(_) | Err(ProposeError::Refused(CommandError::QueueManagerExists { .. })) => {
                     return Ok(());
                 }

@@ -38,6 +38,7 @@ impl pb::upgrades_server::Upgrades for UpgradesService {
             release: env!("CARGO_PKG_VERSION").to_owned(),
             awaits_confirmation: metadata.awaits_confirmation(),
             obstacles,
+            command_version: metadata.definitions().command_version,
         }))
     }
 

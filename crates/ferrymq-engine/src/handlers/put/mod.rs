@@ -139,7 +139,7 @@ impl PutHandler<'_> {
                 .keep_place(connection, *handle, Some(place));
         }
         set_context(self.connections, self.topics, step, connection, &mut put)?;
-        let persistence = put.persistence.unwrap_or(route.default_persistence);
+        let persistence = route.persistence(put.persistence);
         let moves = self.connections.group_of_put(
             self.catalog,
             self.journal,

@@ -1,7 +1,7 @@
 //! The transmission queues of cluster-sender channels: permanent dynamic queues, one for each channel, that come and go with it.
 
 use ferrymq_objects::{CHANNEL_INITIATION_QUEUE, DefinitionType, LocalQueue, Usage};
-use ferrymq_types::{ATTRIBUTE_MAX, ChannelName, MESSAGE_LENGTH_MAX, QueueName};
+use ferrymq_types::{ATTRIBUTE_MAX, ChannelName, MESSAGE_LENGTH_MAX, Persistence, QueueName};
 
 use super::QueueAdminHandler;
 use crate::api::Step;
@@ -49,6 +49,7 @@ impl QueueAdminHandler<'_> {
 fn transmission_queue(name: &QueueName, channel: &ChannelName, step: &Step<'_>) -> LocalQueue {
     let mut queue = LocalQueue::with_defaults(name.clone());
     queue.base.altered = step.now;
+    queue.base.default_persistence = Persistence::Persistent;
     queue.created = step.now;
     queue.usage = Usage::Transmission;
     queue.definition_type = DefinitionType::PermanentDynamic;

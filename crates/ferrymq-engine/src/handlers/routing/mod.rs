@@ -65,7 +65,7 @@ pub(crate) struct Route<'a> {
     /// The channel to the place of a cluster queue that was chosen.
     pub(crate) place: Option<ChannelName>,
     default_priority: ferrymq_types::Priority,
-    pub(crate) default_persistence: Persistence,
+    default_persistence: Persistence,
     /// The lowest `CAPEXPRY` on the way.
     cap_expiry: Option<Duration>,
     /// As [`Wish::is_accepted`].
@@ -98,6 +98,15 @@ impl<'a> Route<'a> {
             is_accepted: wish.is_accepted,
             is_of_report: false,
             since: None,
+        })
+    }
+
+    /// A put that states no persistence follows `DEFPSIST`, except to a temporary queue.
+    pub(crate) fn persistence(&self, stated: Option<Persistence>) -> Persistence {
+        stated.unwrap_or(if self.queue.definition_type.is_temporary() {
+            Persistence::NonPersistent
+        } else {
+            self.default_persistence
         })
     }
 
@@ -236,7 +245,7 @@ impl RoutingHandler<'_> {
             return Err(Failure::of(ReasonCode::ROUTE_LOOP, &queue.base.name));
         }
         descriptor.priority = put.priority.unwrap_or(route.default_priority);
-        descriptor.persistence = put.persistence.unwrap_or(route.default_persistence);
+        descriptor.persistence = route.persistence(put.persistence);
         let mut is_demoted = false;
         match descriptor.persistence {
             Persistence::Persistent
@@ -370,7 +379,9 @@ pub(crate) fn may_demote(
 ) -> bool {
     // The retry of a subscriber's dead letter may come from another queue manager.
     let is_retry = descriptor.failure.is_some() && is_managed(&queue.base.name);
-    is_retry || is_of_jms(descriptor) || catalog.is_jms_queue(queue.base.id)
+    // A sender on another queue manager cannot know that the queue is temporary.
+    let is_remote = descriptor.hops() > 0;
+    is_retry || is_remote || is_of_jms(descriptor) || catalog.is_jms_queue(queue.base.id)
 }
 
 /// Whether it was put over AMQP, or is a native reply to a JMS request, whose persistence it copies.

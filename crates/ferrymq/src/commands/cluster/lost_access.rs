@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ferrymq_client::Client;
+use ferrymq_client::{Client, UpgradeState};
 use ferrymq_mqsc::lost_access;
 use ferrymq_objects::Command;
 use futures::{StreamExt as _, stream};
@@ -17,11 +17,6 @@ use crate::failure::Failure;
 /// The exports that are in memory at once.
 const CALLS_MAX: usize = 4;
 
-const _: () = assert!(
-    Command::VERSION == Command::VERSION_OF_PLANS,
-    "only an upgrade from a version before that of plans loses this access"
-);
-
 #[derive(Default)]
 pub(super) struct LostAccess {
     /// One for each object and user or group, with its queue managers and its remedies.
@@ -31,7 +26,15 @@ pub(super) struct LostAccess {
 
 impl LostAccess {
     /// `limit` is for each export, and again for the queues outside it.
-    pub(super) async fn find(client: &Client, limit: Duration) -> Result<Self, Failure> {
+    pub(super) async fn find(
+        client: &Client,
+        state: &UpgradeState,
+        limit: Duration,
+    ) -> Result<Self, Failure> {
+        // Only an upgrade from a release before 0.3.0 changes which record decides.
+        if !state.awaits_confirmation || state.command_version >= Command::VERSION_OF_PLANS {
+            return Ok(Self::default());
+        }
         let members = client.admin().members().await?.members;
         let replicas = client.replication().list("").await?;
         let reachable = reachable_queue_managers(&members, &replicas);

@@ -24,10 +24,7 @@ pub(super) async fn run(invocation: &mut Invocation, confirm: bool) -> Result<()
                 .to_owned(),
         ));
     };
-    let mut lost = LostAccess::default();
-    if state.awaits_confirmation {
-        lost = LostAccess::find(&connected.client, EXPORT_TIMEOUT).await?;
-    }
+    let lost = LostAccess::find(&connected.client, &state, EXPORT_TIMEOUT).await?;
     let output = &mut invocation.output;
     for sentence in lost.unchecked() {
         output.remark(&format!("warning: {sentence}"));
@@ -57,7 +54,7 @@ pub(super) async fn reminders(client: &Client) -> Vec<String> {
     let Some(mut state) = state.filter(|it| it.awaits_confirmation) else {
         return Vec::new();
     };
-    let found = LostAccess::find(client, ANSWER_TIMEOUT).await;
+    let found = LostAccess::find(client, &state, ANSWER_TIMEOUT).await;
     let lost = found.unwrap_or_default();
     add_obstacle(&mut state, &lost);
     let warnings = lost.sentences().iter().chain(lost.unchecked());
