@@ -9,8 +9,7 @@ use ferrymq_types::{Properties, PropertyValue, QueueManagerName, QueueName, Topi
 use crate::crossings::crossings;
 use crate::rights::{ObjectName, opened};
 
-/// The name to which cluster members send their publications. There is no such queue: what arrives for it is published.
-pub const PUBLICATIONS: &str = "SYSTEM.INTER.QMGR.PUBS";
+pub use ferrymq_objects::PUBLICATIONS;
 
 /// The property with a publication's topic: IBM MQ's `MQTopicString`.
 pub const TOPIC_PROPERTY: &str = "mqps.Top";

@@ -102,7 +102,7 @@ pub use redelivery::{
     redelivery_attributes, redelivery_of,
 };
 pub use replicas::{REPLICAS, REPLICAS_MAX};
-pub use resolve::{ClusterTarget, Place, Resolution, Target};
+pub use resolve::{ClusterTarget, PUBLICATIONS, Place, Resolution, Target};
 pub use subscription::{
     PublicationCorrelation, PublicationPriority, SubscriptionTerms, TermsError, WildcardSchema,
 };

@@ -9,6 +9,9 @@ use crate::{
     TargetType, Usage,
 };
 
+/// The name to which cluster members send their publications. There is no such queue: what arrives for it is published.
+pub const PUBLICATIONS: &str = "SYSTEM.INTER.QMGR.PUBS";
+
 /// Never the default transmission queue.
 const CLUSTER_TRANSMISSION_QUEUE: &str = "SYSTEM.CLUSTER.TRANSMIT.QUEUE";
 
@@ -158,6 +161,12 @@ impl QueueManager {
     ) -> Result<Target<'a>, ReasonCode> {
         if self.stands_in_for(name, queue) {
             return self.resolve_queue(queue, Choice::No, path);
+        }
+        // The cluster's own messages take its channels, even if a transmission queue has the name of the queue manager.
+        if queue.as_str() == PUBLICATIONS
+            && let Some(target) = self.ways_to(queue, name)
+        {
+            return Ok(target);
         }
         let Some(found) = self.named_after(name) else {
             return self.remote(None, queue, name, path);
