@@ -237,7 +237,8 @@ def test_whatever_would_delete_a_managed_queue_has_a_preview(cluster, console):
         ("topics/subscription", "delete", name, {"typed": name}),
     ]:
         text, confirm = form(console, page, action, name=of).preview(**changes)
-        assert "erase 2 messages" in text
+        is_deletion = (page, action) == ("topics/subscription", "delete")
+        assert ("erase 2 messages" if is_deletion else "refused until they are consumed") in text
     assert "Discarded 2 messages" in console.get(confirm.save()).text
     assert "copy*" not in console.get("/console/topics/subscriptions?qmgr=QM2").text
 

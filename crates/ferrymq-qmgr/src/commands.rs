@@ -12,6 +12,7 @@ mod in_use;
 mod leaving;
 mod managed_queues;
 pub(crate) mod members;
+mod message_class;
 mod moving;
 pub(crate) mod order_keys;
 mod own_address;
@@ -99,7 +100,6 @@ pub(crate) async fn run(
                 seen,
             };
             let action = statement.action();
-            let managed = Box::pin(executor.managed_queues(action.as_ref())).await;
             let reach = reach::Reach::of(&statement, &objects);
             let queue = suggestions::named_queue(&statement);
             let answer = executor.execute(statement).await;
@@ -107,8 +107,8 @@ pub(crate) async fn run(
             if let Some(reach) = reach.filter(|_| answer.is_done()) {
                 remarks.extend(Box::pin(executor.describe_reach(reach)).await);
             }
-            if let Some(before) = managed.filter(|_| answer.is_done()) {
-                remarks.extend(Box::pin(executor.discarded(before)).await);
+            if answer.is_done() && action.as_ref().is_some_and(managed_queues::may_delete) {
+                remarks.extend(Box::pin(executor.stranded_backlogs()).await);
             }
             let answer = answer.with_remarks(&remarks);
             executor.follow_up(action.as_ref(), answer).await
@@ -389,7 +389,7 @@ impl Executor<'_> {
         objects.kept.get(&name).map(listener_port)
     }
 
-    /// Checks `REPLICAS`, `UNICLUS` and `ORDERKEY` against the state of the cluster.
+    /// Checks `REPLICAS`, `UNICLUS`, `NPMCLASS` and `ORDERKEY` against the state of the cluster.
     async fn refusal_of_change(
         &self,
         definitions: &Definitions,
@@ -411,6 +411,9 @@ impl Executor<'_> {
             ));
         }
         if joins && let Some(answer) = Box::pin(self.refusal_to_leave(action)).await {
+            return Some(answer);
+        }
+        if let Some(answer) = self.refusal_of_message_class(definitions, action) {
             return Some(answer);
         }
         Box::pin(self.refusal_of_order_key(definitions, action, plan)).await
@@ -516,10 +519,8 @@ impl Executor<'_> {
         action: Action,
         attempt: &Attempt,
     ) -> Answer {
-        if kind == DeleteKind::Kind(ObjectKind::Kept(KeptKind::Subscription))
-            && let Some(answer) = self.delete_subscription(name).await
-        {
-            return answer;
+        if kind == DeleteKind::Kind(SUBSCRIPTION) {
+            return Box::pin(self.delete_subscription(name, action, attempt)).await;
         }
         let queue = match kind {
             DeleteKind::Kind(ObjectKind::LocalQueue) => QueueName::new(name).ok(),

@@ -31,7 +31,12 @@ async fn a_running_queue_manager_is_converted_with_its_messages_and_sessions() {
         let refusal = set_replicas(&group, 1, list).await.unwrap_err();
         assert!(refusal.contains(expected), "{refusal}");
     }
-    group.mqsc("DEFINE QLOCAL(FAST) REPLACE").await;
+    group
+        .mqsc("DEFINE QLOCAL(FAST) NPMCLASS(HIGH) REPLACE")
+        .await;
+    let refusal = set_replicas(&group, 1, "n1,n2,n3").await.unwrap_err();
+    assert!(refusal.contains("FMQ8320E"), "{refusal}");
+    group.mqsc("ALTER QLOCAL(FAST) NPMCLASS(NORMAL)").await;
     group.put_all("Q", 0..20).await;
     let session = group.client(1).await.session().await.unwrap();
     let mut fast = put_to("FAST", "message 7");

@@ -316,6 +316,29 @@ fn a_temporary_queue_takes_no_persistent_message() {
 }
 
 #[test]
+fn a_temporary_queue_takes_messages_whose_sender_did_not_know_it() {
+    let mut qmgr = with_models();
+    let Some(Queue::Model(model)) = qmgr.queues.get_mut(&queue_name("TEMP")) else {
+        panic!("no model");
+    };
+    model.template.base.default_persistence = Persistence::Persistent;
+    let mut w = World::with(qmgr, Limits::default());
+    let (_, name) = made(&mut w, C1, "TEMP", "");
+    let (mut by_default, mut from_afar) = (put(&name, "x"), put(&name, "x"));
+    by_default.persistence = None;
+    from_afar.descriptor.add_hop();
+    w.put(by_default);
+    let (begin, puts) = (None, vec![from_afar]);
+    let (_, answer) = w.answer(C2, Request::PutReceived { begin, puts });
+    assert!(matches!(answer, Ok(Reply::PutsDone(1))), "{answer:?}");
+    let stored = w
+        .browse(&name)
+        .into_iter()
+        .map(|it| it.message.descriptor.persistence);
+    assert_eq!(Vec::from_iter(stored), [Persistence::NonPersistent; 2]);
+}
+
+#[test]
 fn a_temporary_queue_stores_amqp_messages_and_jms_replies_as_non_persistent() {
     let mut w = world();
     let (_, queue) = made(&mut w, C1, "TEMP", "");

@@ -118,7 +118,7 @@ impl Executor<'_> {
             // The fence of a closed object must refuse the command, whatever its author claims to have seen.
             seen = seen.min(applied.index);
         }
-        if let Some(refusal) = Box::pin(self.topic_in_use(action, &definitions)).await {
+        if let Some(refusal) = Box::pin(self.backlog_in_danger(action, &definitions)).await {
             return refusal;
         }
         let attempt = Attempt {

@@ -1,15 +1,14 @@
-//! Reports the messages that a command discards with the managed queues of subscriptions, and refuses a topic command that would.
+//! Keeps the messages on the managed queues of subscriptions through commands: a change is refused, and a deletion can be undone.
 
-use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::collections::BTreeMap;
 
-use ferrymq_engine::{Reply, Request};
+use ferrymq_engine::{MoveTo, Reply, Request};
 use ferrymq_mqsc::Answer;
 use ferrymq_objects::{
     Action, AttributeValue, Definitions, DeleteKind, KeptKind, KeptName, KeptObject, ObjectKind,
-    OperatorMessage, QueueManager, changed_keys,
+    OperatorMessage, QueueManager, UNDO_WINDOW_DEFAULT,
 };
-use ferrymq_types::{QueueName, ReasonCode};
+use ferrymq_types::{ObjectId, QueueName, ReasonCode};
 
 use super::Executor;
 
@@ -41,16 +40,29 @@ pub(super) fn may_delete(action: &Action) -> bool {
     }
 }
 
-/// The state before a command.
-pub(super) struct ManagedQueues {
-    /// The name, the managed queue and its depth of each durable subscription that has messages there.
-    filled: Vec<(String, String, u64)>,
-    objects: Arc<QueueManager>,
+/// A durable managed queue that has messages.
+struct Backlog {
+    queue: QueueName,
+    depth: u64,
+    /// `None` if the subscription has got another destination.
+    subscription: Option<String>,
+}
+
+fn defined<'a>(objects: &'a QueueManager, name: &str) -> Option<&'a KeptObject> {
+    objects
+        .kept
+        .get(&KeptName::new(KeptKind::Subscription, name).ok()?)
+}
+
+/// The id of a defined subscription that has a managed queue.
+fn managed(objects: &QueueManager, name: &str) -> Option<ObjectId> {
+    let object = defined(objects, name)?;
+    (object.kept.get("DESTCLAS")?.as_str()? == "MANAGED").then_some(object.id)
 }
 
 impl Executor<'_> {
-    /// Refuses to take its topic from a defined subscription that has messages. In a uniform cluster it always may have some on their way.
-    pub(super) async fn topic_in_use(
+    /// Refuses to take its topic or its managed queue from a defined subscription that has messages.
+    pub(super) async fn backlog_in_danger(
         &self,
         action: &Action,
         before: &Definitions,
@@ -62,23 +74,70 @@ impl Executor<'_> {
         after
             .apply(before.applied_index.saturating_add(1), &command)
             .ok()?;
+        if let Action::Define {
+            kind: SUBSCRIPTION, ..
+        }
+        | Action::Alter {
+            kind: SUBSCRIPTION, ..
+        } = action
+            && let Some((_, refusal)) = self.queues_needed(before, &after).await.pop()
+        {
+            return Some(refusal);
+        }
         Some(self.topic_needed(before, &after).await?.1)
     }
 
-    /// As [`Self::topic_in_use`], for any change. Also returns the name of the topic object.
+    /// The name and the refusal of each subscription that has messages on a managed queue, and none in `after`.
+    pub(super) async fn queues_needed(
+        &self,
+        before: &Definitions,
+        after: &Definitions,
+    ) -> Vec<(String, Answer)> {
+        let [Some(old), Some(new)] = [before, after].map(|it| it.queue_managers.get(self.name()))
+        else {
+            return Vec::new();
+        };
+        let refusal = |Backlog {
+                           queue,
+                           depth,
+                           subscription,
+                       }| {
+            let name = subscription
+                .filter(|it| managed(old, it).is_some_and(|id| managed(new, it) != Some(id)))?;
+            let text = format!(
+                "Subscription {name} has messages on its managed queue ({depth}). Consume them, or move them with `ferrymq move {queue} QUEUE`, and repeat the command."
+            );
+            let message = OperatorMessage {
+                id: "FMQ8319E",
+                text,
+            };
+            Some((name, Answer::message(&message, ReasonCode::Q_NOT_EMPTY)))
+        };
+        self.backlogs()
+            .await
+            .into_iter()
+            .filter_map(refusal)
+            .collect()
+    }
+
+    /// The topic object and the refusal, if a subscription with messages would lose its topic. In a uniform cluster, some may
+    /// always be on their way.
     pub(super) async fn topic_needed(
         &self,
         before: &Definitions,
         after: &Definitions,
     ) -> Option<(String, Answer)> {
-        let filled = self.filled_managed_queues().await?.filled;
+        let backlogs = self.backlogs().await;
         let is_member = self.objects().attributes.uniform_cluster().is_some();
         let (member, ended) = after.queue_managers.iter().find_map(|(member, new)| {
             let old = before.queue_managers.get(member)?;
             let ended = KeptObject::subscriptions(new).find(|it| {
                 it.terms(old).is_ok()
                     && it.terms(new).is_err()
-                    && (is_member || filled.iter().any(|(name, ..)| name == it.name.as_str()))
+                    && (is_member
+                        || backlogs
+                            .iter()
+                            .any(|b| b.subscription.as_deref() == Some(it.name.as_str())))
             });
             Some((member, ended?))
         })?;
@@ -96,83 +155,83 @@ impl Executor<'_> {
         Some((topic.unwrap_or_default().to_owned(), refusal))
     }
 
-    /// `None` if the action deletes no managed queue. A queue manager that does not answer also fails the command.
-    pub(super) async fn managed_queues(&self, action: Option<&Action>) -> Option<ManagedQueues> {
-        if !action.is_some_and(may_delete) {
-            return None;
-        }
-        self.filled_managed_queues().await
-    }
-
-    pub(super) async fn filled_managed_queues(&self) -> Option<ManagedQueues> {
-        let beginning = "SYSTEM.MANAGED.".to_owned();
+    /// Empty if the queue manager does not answer, which also fails the command.
+    async fn backlogs(&self) -> Vec<Backlog> {
+        let beginning = "SYSTEM.MANAGED.DURABLE.".to_owned();
         let Ok(Reply::Queues(mut queues)) = self.ask(Request::QueueStatistics { beginning }).await
         else {
-            return None;
+            return Vec::new();
         };
         queues.retain(|_, queue| queue.depth > 0);
-        let mut filled = Vec::new();
-        if !queues.is_empty() {
-            let all = self.topic_status().await.ok()?.subscriptions;
-            filled.extend(all.into_iter().filter(|it| it.is_durable).filter_map(|it| {
-                let depth = queues.get(&QueueName::new(&it.destination).ok()?)?.depth;
-                Some((
-                    it.definition.name.as_str().to_owned(),
-                    it.destination,
-                    depth,
-                ))
-            }));
-        }
-        Some(ManagedQueues {
-            filled,
-            objects: self.objects(),
-        })
-    }
-
-    /// A warning for each subscription that has lost its topic since `before`, and has messages.
-    async fn kept_backlogs(&self, before: &QueueManager) -> Vec<OperatorMessage> {
-        let now = self.objects();
-        if !changed_keys(&before.kept, &now.kept).any(|it| it.kind() == KeptKind::Topic) {
+        if queues.is_empty() {
             return Vec::new();
         }
-        let filled = self
-            .filled_managed_queues()
-            .await
-            .into_iter()
-            .flat_map(|it| it.filled);
-        let warnings = filled.filter_map(|(name, queue, _)| {
-            let object = now.kept.get(&KeptName::new(KeptKind::Subscription, &name).ok()?)?;
-            (object.terms(before).is_ok() && object.terms(&now).is_err()).then(|| OperatorMessage {
-                id: "FMQ8314W",
-                text: format!(
-                    "Subscription {name} has lost its topic, but publications reached {queue} during this command. Consume them before you run DELETE SUB."
-                ),
-            })
+        let Ok(status) = self.topic_status().await else {
+            return Vec::new();
+        };
+        let all = status.subscriptions.into_iter();
+        let mut owners = BTreeMap::from_iter(all.map(|it| (it.destination, it.definition.name)));
+        let backlogs = queues.into_iter().map(|(queue, statistics)| Backlog {
+            subscription: owners
+                .remove(queue.as_str())
+                .map(|it| it.as_str().to_owned()),
+            queue,
+            depth: statistics.depth,
         });
-        warnings.collect()
+        backlogs.collect()
     }
 
-    /// A warning for each managed queue that had messages and is gone, or that has messages and no topic.
-    pub(super) async fn discarded(&self, before: ManagedQueues) -> Vec<OperatorMessage> {
-        let mut texts = Vec::new();
-        if !before.filled.is_empty()
-            && let Ok(now) = self.topic_status().await
-        {
-            let kept: BTreeSet<_> = now.subscriptions.iter().map(|it| &it.destination).collect();
-            for (name, queue, depth) in &before.filled {
-                let noun = if *depth == 1 { "message" } else { "messages" };
-                if !kept.contains(queue) {
-                    texts.push(format!(
-                        "Discarded {depth} {noun} with {queue}, the managed queue of subscription {name}."
-                    ));
-                }
-            }
+    /// A warning for each backlog whose subscription has lost its topic or its managed queue.
+    pub(super) async fn stranded_backlogs(&self) -> Vec<OperatorMessage> {
+        let objects = self.objects();
+        let is_stranded =
+            |name: &String| defined(&objects, name).is_some_and(|it| it.terms(&objects).is_err());
+        let mut backlogs = self.backlogs().await;
+        backlogs.retain(|it| it.subscription.as_ref().is_none_or(is_stranded));
+        let warning = |Backlog { queue, depth, .. }| OperatorMessage {
+            id: "FMQ8314W",
+            text: format!(
+                "Publications reached {queue} while its subscription was changed, and stay there ({depth}). Consume them, or move them with `ferrymq move {queue} QUEUE`."
+            ),
+        };
+        backlogs.into_iter().map(warning).collect()
+    }
+
+    /// Before `DELETE SUB`: removes the messages of its managed queue as `dlq purge` does. Returns the remark on their undo.
+    pub(super) async fn remove_backlog(
+        &self,
+        queue: Option<QueueName>,
+    ) -> Result<Option<OperatorMessage>, Box<Answer>> {
+        let Some(queue) = queue else {
+            return Ok(None);
+        };
+        let undo = UNDO_WINDOW_DEFAULT;
+        let moved = self.move_all(&queue, MoveTo::Nowhere { undo }).await;
+        let moved = moved.map_err(|it| self.queue_failure(it, &queue))?;
+        if let Some((_, reason)) = moved.refused {
+            let text = format!(
+                "The subscription's messages cannot be kept for an undo: {reason}. To discard them for good, run CLEAR QLOCAL({queue}) first."
+            );
+            return Err(Answer::message(
+                &OperatorMessage {
+                    id: "FMQ8319E",
+                    text,
+                },
+                reason,
+            )
+            .into());
         }
-        let (id, kept) = ("FMQ8304W", self.kept_backlogs(&before.objects).await);
-        texts
-            .into_iter()
-            .map(|text| OperatorMessage { id, text })
-            .chain(kept)
-            .collect()
+        let noun = if moved.count == 1 {
+            "message"
+        } else {
+            "messages"
+        };
+        Ok((moved.count > 0).then(|| OperatorMessage {
+            id: "FMQ8304W",
+            text: format!(
+                "Discarded {} {noun} with the subscription. To undo this within one day, create the subscription again and run `ferrymq dlq undo --origin {queue}`.",
+                moved.count
+            ),
+        }))
     }
 }

@@ -11,6 +11,15 @@ use crate::queue_managers::LocalQueueManager;
 /// Messages that go in one write set.
 const PAGE: u32 = 256;
 
+/// The result of moving all messages of a queue.
+#[derive(Default)]
+pub(super) struct Moved {
+    pub(super) count: u64,
+    locked: u64,
+    /// Their number, and the first reason.
+    pub(super) refused: Option<(u64, ReasonCode)>,
+}
+
 impl Executor<'_> {
     /// The answer to a failed `MOVE` or `CLEAR`. It is about `queue` unless the failure names another.
     pub(super) fn queue_failure(&self, failure: Failure, queue: &QueueName) -> Answer {
@@ -41,10 +50,17 @@ impl Executor<'_> {
         if !add && let Some(refusal) = self.refusal_unless_empty(from, to).await {
             return refusal;
         }
+        match self.move_all(from, MoveTo::Queue(to.clone())).await {
+            Ok(moved) => Answer::queue_moved(moved.count, moved.locked, moved.refused),
+            Err(failure) => self.queue_failure(failure, to),
+        }
+    }
+
+    pub(super) async fn move_all(&self, from: &QueueName, to: MoveTo) -> Result<Moved, Failure> {
         let connection = self.local.handle.connect();
         let mut order = Move {
             from: from.clone(),
-            to: MoveTo::Queue(to.clone()),
+            to,
             filter: MoveFilter::default(),
             after: Sequence::ZERO,
             last: None,
@@ -56,23 +72,21 @@ impl Executor<'_> {
             keeps_cycles: false,
             job: None,
         };
-        let (mut moved, mut held) = (0_u64, 0_u64);
-        let mut refused: Option<(u64, ReasonCode)> = None;
+        let mut moved = Moved::default();
         loop {
-            let page = match connection.ask(Request::Move(Box::new(order.clone()))).await {
-                Ok(Reply::MovedPage(page)) => page,
-                Ok(_) => return self.queue_failure(ReasonCode::UNEXPECTED_ERROR.into(), to),
-                Err(failure) => return self.queue_failure(failure, to),
+            let request = Request::Move(Box::new(order.clone()));
+            let Reply::MovedPage(page) = connection.ask(request).await? else {
+                return Err(ReasonCode::UNEXPECTED_ERROR.into());
             };
             ferrymq_store::crash_point("move.after_page");
-            moved = moved.saturating_add(page.moved);
-            held = held.saturating_add(page.skipped);
+            moved.count = moved.count.saturating_add(page.moved);
+            moved.locked = moved.locked.saturating_add(page.skipped);
             for (_, reason) in page.refused {
-                let (count, _) = refused.get_or_insert((0, reason));
+                let (count, _) = moved.refused.get_or_insert((0, reason));
                 *count = count.saturating_add(1);
             }
             if page.end {
-                return Answer::queue_moved(moved, held, refused);
+                return Ok(moved);
             }
             order.after = order.after.max(page.next);
             order.last = Some(page.last);

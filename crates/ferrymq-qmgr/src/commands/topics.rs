@@ -11,7 +11,8 @@ use ferrymq_objects::{
 use ferrymq_selector::Selector;
 use ferrymq_types::{ObjectId, QueueManagerName, ReasonCode};
 
-use super::Executor;
+use super::attempts::Attempt;
+use super::{Executor, made};
 use crate::homes::Homes;
 use crate::moving::cause;
 use crate::subscriptions;
@@ -160,15 +161,48 @@ impl Executor<'_> {
         None
     }
 
-    /// `DELETE SUB` of an application's subscription, if it is one: no command made it.
-    pub(super) async fn delete_subscription(&self, name: &str) -> Option<Answer> {
+    /// `DELETE SUB` of a defined subscription or an application's.
+    pub(super) async fn delete_subscription(
+        &self,
+        name: &str,
+        action: Action,
+        attempt: &Attempt,
+    ) -> Answer {
         if let Some(refusal) = self.awaited_publications(name).await {
-            return Some(refusal);
+            return refusal;
         }
-        let defined = KeptName::new(KeptKind::Subscription, name).ok();
-        if defined.is_some_and(|name| self.objects().kept.contains_key(&name)) {
-            return None;
+        let key = KeptName::new(KeptKind::Subscription, name).ok();
+        let is_defined = key.is_some_and(|name| self.objects().kept.contains_key(&name));
+        let found = match subscriptions::find(&self.local.handle.connect(), name).await {
+            Ok(found) => found,
+            Err(failure) => return Answer::failed(failure.reason, name),
+        };
+        if !is_defined && found.as_ref().is_some_and(|it| !it.users.is_empty()) {
+            return Answer::failed(ReasonCode::SUBSCRIPTION_IN_USE, name);
         }
+        let removed = match Box::pin(self.remove_backlog(found.and_then(|it| it.queue))).await {
+            Ok(remark) => remark,
+            Err(refusal) => return *refusal,
+        };
+        let deleted = if is_defined {
+            None
+        } else {
+            self.unsubscribe(name).await
+        };
+        let mut answer = match deleted {
+            Some(answer) => answer,
+            None => {
+                let proposed = self.propose(action, &attempt.preconditions).await;
+                proposed.map_or_else(|answer| *answer, |committed| made(&committed))
+            }
+        };
+        // Also after a failure, because the messages are removed.
+        answer.lines.extend(removed.map(|it| it.to_string()));
+        answer
+    }
+
+    /// Ends an application's subscription. `None` if no member has one of this name.
+    async fn unsubscribe(&self, name: &str) -> Option<Answer> {
         let request = Request::DeleteSubscription {
             name: name.to_owned(),
         };
@@ -178,7 +212,6 @@ impl Executor<'_> {
                 name: name.to_owned(),
                 id: ObjectId::ZERO,
             })),
-            // If there is none at all, the definitions say so.
             Err(failure) if failure.reason == ReasonCode::NO_SUBSCRIPTION => {
                 Box::pin(self.elsewhere(name)).await
             }

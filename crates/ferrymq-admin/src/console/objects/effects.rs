@@ -69,6 +69,15 @@ impl Depth {
         depths
     }
 
+    /// Of a subscription's managed queue, unless that is known to be empty.
+    async fn of_backlog(subject: &Subject<'_>, qmgr: &str, subscription: &Object) -> Option<Self> {
+        let queue = subscription.get("DEST");
+        if subscription.get("DESTCLAS") != "MANAGED" || queue.is_empty() {
+            return None;
+        }
+        Some(Self::read(subject, qmgr, queue).await).filter(|it| it.count != Ok(0))
+    }
+
     fn sentence(&self) -> Html {
         let address = queue_url("queues/messages", &self.qmgr, &self.queue);
         let place = ui::link(&address, &self.queue) + format!(" on {}", self.qmgr);
@@ -83,7 +92,7 @@ impl Depth {
 #[derive(Debug, Default)]
 pub(super) struct Effects {
     notices: Html,
-    /// Messages that are deleted permanently.
+    /// Messages that are deleted.
     lost: u64,
 }
 
@@ -104,7 +113,10 @@ impl Effects {
             (Family::Topic, _) => effects.dependants(subject, false).await?,
             (Family::Subscription, Some(current)) => {
                 let qmgr = subject.visit.qmgr();
-                effects.managed_queue(subject, qmgr, current).await;
+                if let Some(depth) = Depth::of_backlog(subject, qmgr, current).await {
+                    let consequence = "They will be discarded. For one day, `ferrymq dlq undo` can restore them to a new subscription of the same name.";
+                    effects.lose(&depth, consequence);
+                }
             }
             _ => {}
         }
@@ -132,7 +144,7 @@ impl Effects {
             }
             Family::Subscription if is_changed("DESTCLAS") => {
                 let qmgr = subject.visit.qmgr();
-                effects.managed_queue(subject, qmgr, current).await;
+                effects.backlog(subject, qmgr, current).await;
             }
             _ => {}
         }
@@ -195,19 +207,14 @@ impl Effects {
         }
     }
 
-    /// A managed queue goes with its subscription.
-    async fn managed_queue(&mut self, subject: &Subject<'_>, qmgr: &str, subscription: &Object) {
-        let queue = subscription.get("DEST");
-        if subscription.get("DESTCLAS") != "MANAGED" || queue.is_empty() {
-            return;
-        }
-        let depth = Depth::read(subject, qmgr, queue).await;
-        if depth.count != Ok(0) {
+    /// A subscription with messages keeps its topic and its managed queue.
+    async fn backlog(&mut self, subject: &Subject<'_>, qmgr: &str, subscription: &Object) {
+        if let Some(depth) = Depth::of_backlog(subject, qmgr, subscription).await {
             let consequence = format!(
-                "It is the managed queue of subscription {}. Its messages will be deleted permanently, with any that arrive until you confirm.",
+                "It is the managed queue of subscription {}. The change is refused until they are consumed or moved.",
                 subscription.get("SUB")
             );
-            self.lose(&depth, &consequence);
+            self.note(Tone::Warn, depth.sentence() + consequence);
         }
     }
 
@@ -219,7 +226,7 @@ impl Effects {
             let mut found = match found.await {
                 Err(error) if error.status.is_server_error() => {
                     let text = format!(
-                        "{qmgr} is not available. Its subscriptions on this topic object will end, and their managed queues will be deleted."
+                        "{qmgr} is not available. Its subscriptions on this topic object would end."
                     );
                     self.note(Tone::Bad, text.into());
                     continue;
@@ -237,7 +244,7 @@ impl Effects {
                     + ui::link(&address, subscription.get("SUB"))
                     + format!(" on {qmgr} takes its topic from this object, and will end.");
                 self.note(Tone::Warn, text);
-                self.managed_queue(subject, qmgr, subscription).await;
+                self.backlog(subject, qmgr, subscription).await;
             }
         }
         Ok(())

@@ -122,7 +122,7 @@ impl PlanningHandler<'_> {
             }
         }
         // An older release removed it, and stored neither its position nor its due time.
-        let Some(target) = self.former_queue(step, &removed.from, &order, plan)? else {
+        let Some(target) = self.former_queue(step, (&removed.from, &moving), &order, plan)? else {
             return Ok(());
         };
         // It did not fail: its removal alone made it a dead letter.
@@ -156,7 +156,7 @@ impl PlanningHandler<'_> {
             return self.plan_exact_return(step, moving, (sent, state), order, plan);
         }
         // An older release moved it: it returns to the end of its queue.
-        let Some(target) = self.former_queue(step, &sent.from, order, plan)? else {
+        let Some(target) = self.former_queue(step, (&sent.from, &moving), order, plan)? else {
             return Ok(());
         };
         // A message that waits for a channel returns without the transmission header that the move added.
@@ -209,7 +209,7 @@ impl PlanningHandler<'_> {
             }
             self.off_queue(step, sent.from.as_str(), usage, plan)?;
         }
-        let Some(target) = self.former_queue(step, &sent.from, order, plan)? else {
+        let Some(target) = self.former_queue(step, (&sent.from, &moving), order, plan)? else {
             return Ok(());
         };
         let queue = target.base.id;
@@ -290,13 +290,18 @@ impl PlanningHandler<'_> {
     }
 
     /// The local queue to which a message returns. A deleted poison queue is created again; a dry run gets `None` instead.
+    /// A message of a deleted subscription goes to the one that has taken its place.
     fn former_queue(
         &mut self,
         step: &Step<'_>,
-        name: &QueueName,
+        (name, moving): (&QueueName, &Moving),
         order: &Order<'_>,
         plan: &mut Plan,
     ) -> Result<Option<LocalQueue>, ReasonCode> {
+        let name = &match self.catalog.local(name) {
+            Ok(_) => name.clone(),
+            Err(_) => self.present_origin(name, &moving.origin, plan)?,
+        };
         plan.operation.set_target(name.to_string());
         match routing_handler!(self).destination(name, None) {
             Ok(Destination {

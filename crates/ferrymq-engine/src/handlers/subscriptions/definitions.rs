@@ -255,7 +255,10 @@ impl SubscriptionHandler<'_> {
             }
             let number = number.unwrap_or_else(|| self.journal.next_sequence().get());
             self.add_defined(step, number, subscription);
-            if let Some((queue, _)) = unused {
+            // The command is refused for a backlog, so these messages arrived after its check. They stay for the operator.
+            if let Some((queue, _)) = unused
+                && self.queues.get(queue).is_none_or(|it| it.depth() == 0)
+            {
                 queue_admin_handler!(self).delete_dynamic(
                     step,
                     queue,
@@ -283,7 +286,7 @@ impl SubscriptionHandler<'_> {
         }
     }
 
-    /// Durable subscriptions are there again after a restart; queues that were made for one that is not go.
+    /// Durable subscriptions are there again after a restart; empty queues without a subscription go.
     pub(crate) fn recover_subscriptions(&mut self, step: &mut Step<'_>) {
         self.bodies.recovered();
         self.topics.restart_promises(self.catalog, step.now);
@@ -338,7 +341,10 @@ impl SubscriptionHandler<'_> {
             .queues
             .iter()
             .filter(|q| {
-                is_managed(q.name()) && self.catalog.is_dynamic(q.id()) && !used.contains(&q.id())
+                is_managed(q.name())
+                    && self.catalog.is_dynamic(q.id())
+                    && !used.contains(&q.id())
+                    && q.depth() == 0
             })
             .map(|q| q.id())
             .filter(|queue| !self.topics.uses(*queue))

@@ -157,12 +157,12 @@ fn a_command_defines_changes_and_ends_a_subscription() {
     b.alter(SUB, "S", &[("DESTCLAS", "PROVIDED"), ("DEST", "Q1")]);
     b.publish("b", "4");
     assert_eq!(b.texts("Q1"), ["4"]);
-    assert!(
-        b.world
-            .engine
-            .depth(&queue_name(&first.destination))
-            .is_none()
-    );
+    // The node refuses this change for a backlog. Messages that arrive after its check stay.
+    b.world.crash();
+    assert_eq!(b.texts(&first.destination), ["1", "3"]);
+    let (queue, who) = (queue_name(&first.destination), "test".to_owned());
+    b.world.answer(C1, Request::Clear { queue, who }).1.unwrap();
+    b.world.crash();
     b.delete(SUB, "S");
     assert!(b.is_clean());
     b.publish("b", "5");

@@ -52,11 +52,7 @@ async fn check_and_commit(
         return Ok(follow_up(&executor, &checked.needs).await);
     };
     let closed = Box::pin(std::mem::take(&mut checked.needs.idle).close(&executor)).await?;
-    let mut managed = None;
     let committed = async {
-        if checked.needs.late.may_end_subscriptions() {
-            managed = Box::pin(executor.filled_managed_queues()).await;
-        }
         let last = abandoned.run_until_cancelled(Box::pin(check_last(call, &checked)));
         let _turn = last.await.ok_or_else(given_up)??;
         Box::pin(commit(&executor, &entry, &checked)).await
@@ -66,8 +62,8 @@ async fn check_and_commit(
     Box::pin(executor.reopen(closed, outcome)).await;
     committed?;
     let mut remarks = Box::pin(follow_up(&executor, &checked.needs)).await;
-    if let Some(before) = managed {
-        remarks.extend(Box::pin(executor.discarded(before)).await);
+    if checked.needs.late.may_end_subscriptions() {
+        remarks.extend(Box::pin(executor.stranded_backlogs()).await);
     }
     Ok(remarks)
 }

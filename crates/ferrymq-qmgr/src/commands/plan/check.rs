@@ -308,7 +308,7 @@ impl Check<'_> {
     ) -> Result<(), Box<Answer>> {
         let (executor, definitions) = (&self.executor, &self.definitions);
         let Some((SUBSCRIPTION, name)) = changed_object(action) else {
-            return refuse(Box::pin(executor.topic_in_use(action, definitions)).await);
+            return refuse(Box::pin(executor.backlog_in_danger(action, definitions)).await);
         };
         if matches!(action, Action::Delete { .. } | Action::DeleteAlone { .. }) {
             return refuse(Box::pin(executor.elsewhere(name)).await);

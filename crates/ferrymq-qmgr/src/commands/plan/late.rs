@@ -86,10 +86,12 @@ impl LateChecks {
                 }
             }
         }
-        if let Some(first) = self.endings.values().min()
-            && let Some((topic, refusal)) = Box::pin(executor.topic_needed(before, after)).await
-        {
-            refusals.push((*self.endings.get(&topic).unwrap_or(first), refusal));
+        if let Some(first) = self.endings.values().min() {
+            let mut needed = Box::pin(executor.queues_needed(before, after)).await;
+            needed.extend(Box::pin(executor.topic_needed(before, after)).await);
+            for (name, refusal) in needed {
+                refusals.push((*self.endings.get(&name).unwrap_or(first), refusal));
+            }
         }
         refusals
     }
