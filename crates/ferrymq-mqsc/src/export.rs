@@ -147,17 +147,6 @@ impl Subject {
             | Statement::NotSupported { .. } => Vec::new(),
         }
     }
-
-    /// Whether it belongs to what a queue manager has from the beginning.
-    #[must_use]
-    pub fn is_system(&self) -> bool {
-        match self {
-            Self::QueueManager => true,
-            Self::Object { name, .. } => name.starts_with("SYSTEM."),
-            Self::ChannelRule { profile, .. } => profile.starts_with("SYSTEM."),
-            Self::Authority { profile, .. } => profile.as_str().starts_with("SYSTEM."),
-        }
-    }
 }
 
 fn of_rule(rule: &ChannelRule) -> Definition {
@@ -303,7 +292,7 @@ pub fn export_portable(queue_manager: &QueueManager) -> Vec<String> {
 }
 
 /// `kind` is `None` for the queue manager.
-fn is_of_installation(kind: Option<ObjectKind>, keyword: &str) -> bool {
+pub(crate) fn is_of_installation(kind: Option<ObjectKind>, keyword: &str) -> bool {
     matches!(
         (kind, keyword),
         (None, REPLICAS | UNICLUS) | (Some(ObjectKind::ClusterReceiverChannel), "CONNAME")

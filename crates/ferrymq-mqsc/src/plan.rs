@@ -32,18 +32,12 @@ pub enum Change {
     Remove(Definition),
 }
 
-/// The changes that make `from` say what `to` says, in an order in which they can be made. What of `to` is not to be kept goes too.
+/// The changes that give `from` the definitions of `to`, in an order in which they can be made.
 ///
 /// Security records are set before the objects that they protect, and removed after them.
 #[must_use]
-pub fn plan(
-    from: &QueueManager,
-    to: &QueueManager,
-    keep: impl Fn(&Subject) -> bool,
-) -> Vec<Change> {
-    let before = definitions(from);
-    let mut after = definitions(to);
-    after.retain(|d| d.subject == Subject::QueueManager || keep(&d.subject));
+pub fn plan(from: &QueueManager, to: &QueueManager) -> Vec<Change> {
+    let (before, after) = (definitions(from), definitions(to));
     // A node of release 0.2.0 cannot parse the others.
     let keywords = exported_keywords(&before)
         .into_iter()
@@ -98,14 +92,42 @@ pub struct Proposal {
     pub wrong: Vec<LineRemark>,
     /// Commands that define nothing, such as `START CHANNEL`: they are not run.
     pub left_out: Vec<LineRemark>,
+    /// Settings without effect, as MQSC reports them.
+    pub warnings: Vec<LineRemark>,
+    /// Without `prune`: the changes by which the records that the script names would have only what it gives them.
+    pub surplus: Vec<Change>,
 }
 
 /// Compares a script with a queue manager. Each definition of the script says how the object is to be, whatever is there.
 ///
-/// With `prune`, what the script does not name goes, but for `SYSTEM.*` objects.
+/// With `prune`, the result equals a new queue manager that has run only the script. Otherwise the script runs on `before`.
 #[must_use]
 pub fn propose(before: &Rehearsal, script: &[ScriptCommand], prune: bool) -> Proposal {
-    let mut after = before.clone();
+    let from = before.queue_manager();
+    let (alone, mut proposal) = run(before.emptied(), script, true);
+    if prune {
+        proposal.changes = plan(from, alone.queue_manager());
+        return proposal;
+    }
+    let (merged, mut proposal) = run(before.clone(), script, false);
+    proposal.changes = plan(from, merged.queue_manager());
+    proposal.surplus = plan(merged.queue_manager(), alone.queue_manager());
+    let statements = script.iter().filter_map(|it| it.statement.as_ref().ok());
+    let named = BTreeSet::from_iter(statements.flat_map(Subject::of));
+    proposal.surplus.retain(|it| {
+        let subject = &it.definition().subject;
+        matches!(it, Change::Alter { .. })
+            && matches!(
+                subject,
+                Subject::Authority { .. } | Subject::ChannelRule { .. }
+            )
+            && named.contains(subject)
+    });
+    proposal
+}
+
+/// Returns the result of a script, and a proposal without changes. With `prune`, `after` lacks the objects that the script deletes.
+fn run(mut after: Rehearsal, script: &[ScriptCommand], prune: bool) -> (Rehearsal, Proposal) {
     let mut named = BTreeSet::new();
     let built_in = definitions(Rehearsal::new().queue_manager());
     let mut proposal = Proposal::default();
@@ -124,6 +146,10 @@ pub fn propose(before: &Rehearsal, script: &[ScriptCommand], prune: bool) -> Pro
                 proposal.left_out.push(at(command.line, command.summary()));
             }
             Ok(statement) => {
+                let warnings = statement.warnings().into_iter();
+                proposal
+                    .warnings
+                    .extend(warnings.map(|it| at(command.line, it.to_string())));
                 let mut statement = with_omitted_defaults(statement, &built_in);
                 let count = named.len();
                 named.extend(Subject::of(&statement).iter().map(key));
@@ -144,24 +170,20 @@ pub fn propose(before: &Rehearsal, script: &[ScriptCommand], prune: bool) -> Pro
                 } else if let Err(error) = after.make_true(&statement)
                     && !matches!(
                         (&statement, &error),
-                        (
-                            Statement::Delete {
-                                ignore_state: true,
-                                ..
-                            },
-                            CommandError::NotFound { .. }
-                        )
+                        (Statement::Delete { ignore_state, .. }, CommandError::NotFound { .. })
+                            if *ignore_state || prune
                     )
                 {
-                    let remark = at(command.line, error.message().text);
-                    proposal.wrong.push(remark);
+                    let mut text = error.message().text;
+                    if prune && matches!(error, CommandError::NotFound { .. }) {
+                        text.push_str(" With --prune, the file must define each object that it alters or copies.");
+                    }
+                    proposal.wrong.push(at(command.line, text));
                 }
             }
         }
     }
-    let keep = |subject: &Subject| !prune || named.contains(&key(subject)) || subject.is_system();
-    proposal.changes = plan(before.queue_manager(), after.queue_manager(), keep);
-    proposal
+    (after, proposal)
 }
 
 impl Change {

@@ -10,6 +10,7 @@ use ferrymq_types::{
 };
 
 use crate::display::clean;
+use crate::export::is_of_installation;
 use crate::own_address::{connection_name, fill_own_address};
 use crate::script::{Place, ScriptReader};
 use crate::secrets::without_secrets;
@@ -22,6 +23,8 @@ pub struct Rehearsal {
     definitions: Definitions,
     name: QueueManagerName,
     commands: u64,
+    /// The definitions that [`Self::emptied`] has replaced.
+    former: Option<Arc<QueueManager>>,
 }
 
 /// A command of a script.
@@ -136,6 +139,7 @@ impl Rehearsal {
             definitions: Definitions::new(),
             name,
             commands: 0,
+            former: None,
         };
         new.definitions.command_version = Command::VERSION;
         let id = QueueManagerId::NONE;
@@ -193,7 +197,20 @@ impl Rehearsal {
             definitions,
             name,
             commands,
+            former: None,
         }
+    }
+
+    /// A new queue manager in the same installation: it keeps `REPLICAS`, `UNICLUS` and the addresses of cluster receivers.
+    pub(crate) fn emptied(&self) -> Self {
+        let (old, mut new) = (self.queue_manager(), Self::new());
+        let settings = old.attributes.settings();
+        let kept = settings.iter().filter(|(k, _)| is_of_installation(None, k));
+        let attributes = kept.map(|(k, v)| (k, v.clone())).collect();
+        let altered = new.apply(Action::AlterQueueManager { attributes });
+        altered.expect("a queue manager has these values already");
+        new.former = Some(Arc::new(old.clone()));
+        new
     }
 
     /// Applies a command if it is valid. Returns the reason that a node would give, as far as the definitions decide it.
@@ -268,7 +285,7 @@ impl Rehearsal {
         // The node's address is not known here: assume that the channel keeps the one it has.
         if let Some(objects) = self.definitions.queue_managers.get(&self.name) {
             fill_own_address(&mut action, objects, |channel| {
-                connection_name(objects, channel).map(str::to_owned)
+                connection_name(self.former.as_ref().unwrap_or(objects), channel).map(str::to_owned)
             });
         }
         self.commands = self.commands.saturating_add(1);

@@ -141,6 +141,18 @@ impl Statement {
             .collect()
     }
 
+    /// The remarks on a definition in a file. Those on `SYSTEM.*` objects are left out, because every export and dump defines them.
+    #[must_use]
+    pub fn warnings(&self) -> Vec<OperatorMessage> {
+        let is_system = self
+            .object_name()
+            .is_some_and(|it| it.starts_with("SYSTEM."));
+        if is_system || self.action().is_none() {
+            return Vec::new();
+        }
+        self.remarks()
+    }
+
     /// The warning for an `SSLCIPH` of IBM MQ that FerryMQ never negotiates.
     pub(crate) fn unsupported_cipher_spec(&self) -> Option<OperatorMessage> {
         let (Self::Define { attributes, .. } | Self::Alter { attributes, .. }) = self else {

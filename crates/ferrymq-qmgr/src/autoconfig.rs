@@ -21,7 +21,7 @@ use ferrymq_mqsc::{
     Restrictions, ScriptCommand, Statement, fill_inserts, may_be_move, may_suspend_access, parse,
     queue_to_empty, read_script_with,
 };
-use ferrymq_objects::{Command, KeptKind, ObjectKind};
+use ferrymq_objects::{Command, KeptKind, ObjectKind, OperatorMessage};
 use ferrymq_types::{QueueManagerName, mqrccf};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::timeout;
@@ -178,6 +178,12 @@ async fn run_on(server: &Arc<CommandServer>, name: &QueueManagerName) -> Result<
         .try_for_each(check)?;
     Box::pin(first_start::run(server, name, is_new && is_single)).await?;
 
+    for (path, script) in &scripts {
+        script
+            .iter()
+            .flatten()
+            .for_each(|it| log_warnings(name, path, it));
+    }
     let given = Vec::from_iter(
         scripts
             .iter()
@@ -209,6 +215,13 @@ async fn run_on(server: &Arc<CommandServer>, name: &QueueManagerName) -> Result<
     }
     server.configured(name, reports);
     Ok(())
+}
+
+/// Logs the settings without effect, as MQSC reports them.
+fn log_warnings(name: &QueueManagerName, path: &Path, command: &ScriptCommand) {
+    for OperatorMessage { id, text } in command.statement.iter().flat_map(Statement::warnings) {
+        warn!(id, qmgr = %name, "{}: line {}: {text}", path.display(), command.line);
+    }
 }
 
 fn tell(name: &QueueManagerName, report: &ScriptReport) {

@@ -122,30 +122,62 @@ fn log_ids_and_dead_letter_reasons_are_explained() {
 }
 
 #[test]
-fn a_command_and_its_plan_count_the_messages_of_a_managed_queue_that_goes() {
+fn no_command_or_plan_loses_the_backlog_of_a_subscription() {
     let node = Node::start();
-    let exported = node.home.directory.path().join("before.mqsc");
-    std::fs::write(&exported, node.run("config export")).expect("written");
-    let plan = format!("config apply {} --prune --dry-run", exported.display());
-    for command in [
-        "ALTER SUB(S) DESTCLAS(PROVIDED) DEST(Q)",
-        "DEFINE SUB(S) TOPICOBJ(T) DEST(Q) REPLACE",
-        "DELETE SUB(S)",
-    ] {
-        node.mqsc(
-            "DEFINE TOPIC(T) TOPICSTR('t') REPLACE\n\
-             DEFINE QALIAS(T) TARGET(T) TARGTYPE(TOPIC) REPLACE\n\
-             DEFINE SUB(S) TOPICOBJ(T) DESTCLAS(MANAGED) REPLACE",
-        );
-        node.run("put T x --count 3");
-        assert!(!node.mqsc("ALTER SUB(S) USERDATA('x')").contains("FMQ8304W"));
-        for refused in [
-            "ALTER TOPIC(T) TOPICSTR('')\nALTER QLOCAL(Q) DESCR('sent together')",
-            "DELETE TOPIC(T)",
-        ] {
-            assert_has(&node.pipe("mqsc", refused, 10).0, "FMQ9726E");
-        }
-        assert_has(&node.exits(&plan, 0).1, "discards 3 messages");
-        assert_has(&node.mqsc(command), "FMQ8304W: Discarded 3 messages");
+    let exported = node.home.file("before.mqsc", node.run("config export"));
+    let define = "DEFINE SUB(S) TOPICOBJ(T) DESTCLAS(MANAGED)";
+    node.mqsc(&format!("DEFINE TOPIC(T) TOPICSTR('t')\n{define}"));
+    for body in ["1", "2", "3"] {
+        node.run(&format!("pub t {body}"));
     }
+    node.mqsc("ALTER SUB(S) USERDATA('x')");
+    for (command, id) in [
+        ("ALTER SUB(S) DESTCLAS(PROVIDED) DEST(Q)", "FMQ8319E"),
+        ("DEFINE SUB(S) TOPICOBJ(T) DEST(Q) REPLACE", "FMQ8319E"),
+        ("ALTER TOPIC(T) TOPICSTR('')", "FMQ9726E"),
+        ("DELETE TOPIC(T)", "FMQ9726E"),
+    ] {
+        let script = format!("{command}\nALTER QLOCAL(Q) DESCR('sent together')");
+        assert_has(&node.pipe("mqsc", script, 10).0, id);
+        let file = node.home.file("file.mqsc", command);
+        assert_has(&node.exits(&format!("config apply {file} --yes"), 3).1, id);
+    }
+    // The subscription stays with its topic, and the rest is applied.
+    let prune = format!("config apply {exported} --prune --yes");
+    assert_has(&node.exits(&prune, 3).1, "1 of 3 changes applied");
+
+    let answer = node.mqsc("DELETE SUB(S)");
+    assert_has(&answer, "FMQ8304W: Discarded 3 messages");
+    let undo = answer.split('`').nth(1).expect("a command");
+    let undo = undo.strip_prefix("ferrymq ").expect("ours");
+    let node = node.restart();
+    node.mqsc(define);
+    node.run(&format!("{undo} --yes"));
+    let shown = node.mqsc("DISPLAY SUB(S) DEST");
+    let queue = shown
+        .split("DEST(")
+        .last()
+        .and_then(|it| it.split(')').next());
+    let received = node.run(&format!("get {} --count 3 --lines", queue.expect("a DEST")));
+    assert_eq!(Vec::from_iter(received.lines()), ["1", "2", "3"]);
+    node.run(&prune);
+}
+
+#[test]
+fn a_put_without_a_persistence_survives_a_restart_on_a_new_queue_manager() {
+    let node = Node::start();
+    node.mqsc(
+        "DEFINE QLOCAL(PLAIN)\n\
+         DEFINE QALIAS(ALIAS) TARGET(PLAIN)\n\
+         DEFINE QLOCAL(FAR) USAGE(XMITQ)\n\
+         DEFINE QREMOTE(REMOTE) RNAME(R) RQMNAME(FAR)\n\
+         DEFINE SUB(S) TOPICSTR('t') DEST(PLAIN)",
+    );
+    for command in ["put PLAIN", "put ALIAS", "pub t", "put REMOTE", "put R@FAR"] {
+        node.run(&format!("{command} x"));
+    }
+    node.run("put PLAIN x --non-persistent");
+    let node = node.restart();
+    assert_has(&node.mqsc("DISPLAY QLOCAL(PLAIN) CURDEPTH"), "CURDEPTH(3)");
+    assert_has(&node.mqsc("DISPLAY QLOCAL(FAR) CURDEPTH"), "CURDEPTH(2)");
 }

@@ -4,6 +4,7 @@ mod amqp;
 mod attributes;
 mod audit;
 mod closed_retries;
+mod cluster_topics;
 mod defaults;
 mod explain;
 mod installation;

@@ -377,7 +377,7 @@ fn a_plan_does_to_messages_what_its_commands_do_one_by_one() {
         "DEFINE QLOCAL(FAILED) USAGE(DLQ)",
         "DEFINE QLOCAL(WORK)",
         "DEFINE REDELIVERY(WORK) MAXFAIL(1) DLQMODE(SHARED) DLQNAME(FAILED)",
-        "DEFINE SUB(ENDS) TOPICSTR('t') DESTCLAS(MANAGED)",
+        "DEFINE SUB(ENDS) TOPICSTR('other') DESTCLAS(MANAGED)",
     ];
     let changes = [
         "ALTER QLOCAL(WAY) USAGE(BACKOUT)",
@@ -397,8 +397,7 @@ fn a_plan_does_to_messages_what_its_commands_do_one_by_one() {
         node.define(&setup);
         node.check(&["pub", "t", "retained", "--retain"], 0);
         let file = home.file("file", changes.join("\n"));
-        let (out, error) = node.check(&[command, &[&file]].concat(), 0);
-        assert_has(&(out + &error), "FMQ8304W: Discarded 1 message");
+        node.check(&[command, &[&file]].concat(), 0);
         node.check(&["pub", "t", "later"], 0);
         node.check(&["put", "WAY", "reopened"], 0);
         node.check(&["put", "KIND", "aliased"], 0);
@@ -409,4 +408,50 @@ fn a_plan_does_to_messages_what_its_commands_do_one_by_one() {
         export(&node)
     });
     assert_eq!(single, whole);
+}
+
+#[test]
+fn apply_reports_settings_without_effect_and_rights_that_stay() {
+    let home = Home::new();
+    let dev = Node::dev(&home);
+    let grant = "SET AUTHREC PROFILE(PAY) OBJTYPE(QUEUE) PRINCIPAL('shop') AUTHADD(PUT";
+    dev.define(&[&format!("{grant},GET)")]);
+    let exported = home.file("exported", export(&dev));
+    assert_eq!(
+        dev.check(&["config", "apply", &exported, "--strict"], 0).1,
+        ""
+    );
+
+    let file = home.file(
+        "file",
+        format!("{grant})\nDEFINE QLOCAL(PAY) STREAMQ(COPY)"),
+    );
+    let warning = "line 2: FMQ8029W: STREAMQ has no effect";
+    assert_has(
+        &dev.check(&["config", "apply", &file, "--strict"], 2).1,
+        warning,
+    );
+    assert!(!export(&dev).contains("QLOCAL('PAY')"));
+    let (_, warnings) = dev.check(&["config", "apply", &file], 0);
+    assert_has(&warnings, warning);
+    assert_has(&warnings, "AUTHLIST(GET,PUT) -> AUTHLIST(PUT)");
+
+    let smaller = home.file(
+        "smaller",
+        export(&dev).replace("AUTHADD(GET,PUT)", "AUTHADD(PUT)"),
+    );
+    let (plan, _) = dev.check(&["config", "apply", &smaller, "--prune"], 0);
+    assert_has(&plan, "AUTHLIST(GET,PUT) -> AUTHLIST(PUT)");
+    assert!(!export(&dev).contains("AUTHADD(GET,PUT)"));
+}
+
+#[test]
+fn prune_keeps_authority_checks_on_for_a_queue_that_stays() {
+    let home = Home::new();
+    let dev = Node::dev(&home);
+    let file = home.file("file", "DEFINE QLOCAL(OTHER)");
+    dev.define(&CLOSED_QUEUE);
+    dev.check(&["put", "PAYROLL", "x"], 0);
+    dev.check(&["config", "apply", &file, "--prune", "--yes"], 3);
+    assert_has(&export(&dev), "AUTHREC(ENABLED)");
 }

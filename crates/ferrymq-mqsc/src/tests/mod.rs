@@ -23,6 +23,7 @@ mod odd_forms;
 mod parsing;
 mod partial_plans;
 mod planning;
+mod pruning;
 mod queue_names;
 mod redelivery;
 mod replicas;

@@ -132,7 +132,7 @@ fn assert_unsafe_plans_are_refused(
             }
         }
         let [before, after] = scripts.each_ref().map(|it| queue_manager(it));
-        let changes = plan(before.queue_manager(), after.queue_manager(), |_| true);
+        let changes = plan(before.queue_manager(), after.queue_manager());
         let order = stepwise_order(before.queue_manager(), &changes);
         let is_accepted = order.is_ok();
         // Refused plans only show that `is_unsafe` finds harm.
@@ -147,7 +147,7 @@ fn assert_unsafe_plans_are_refused(
             is_unsafe([&before, &now, &after].map(Rehearsal::queue_manager))
         });
         assert!(!(is_accepted && harms), "{}", scripts.join("\n"));
-        assert!(harms || plan(now.queue_manager(), after.queue_manager(), |_| true).is_empty());
+        assert!(harms || plan(now.queue_manager(), after.queue_manager()).is_empty());
         accepted += usize::from(is_accepted);
         harmful += usize::from(harms);
     }

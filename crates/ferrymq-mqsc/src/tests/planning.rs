@@ -166,7 +166,7 @@ SET CHLAUTH(NEW) TYPE(BLOCKUSER) USERLIST('app')
     for [from, to] in [[one, other], [other, one]] {
         let (mut now, to) = (queue_manager(from), queue_manager(to));
         let allowed = [access(now.queue_manager()), access(to.queue_manager())].concat();
-        for change in crate::plan(now.queue_manager(), to.queue_manager(), |_| true) {
+        for change in crate::plan(now.queue_manager(), to.queue_manager()) {
             make(&mut now, core::slice::from_ref(&change));
             let mut extra = access(now.queue_manager());
             extra.retain(|it| !allowed.contains(it));
@@ -200,7 +200,7 @@ fn a_record_is_removed_before_the_one_that_contradicts_it_is_set() {
     let rule = |rest| queue_manager(&format!("SET CHLAUTH(A) TYPE(SSLPEERMAP) {rest}"));
     let from = rule("SSLPEER('CN=a*') USERSRC(NOACCESS)");
     let to = rule("SSLPEER('CN=*z') USERSRC(CHANNEL)");
-    let changes = crate::plan(from.queue_manager(), to.queue_manager(), |_| true);
+    let changes = crate::plan(from.queue_manager(), to.queue_manager());
     assert_eq!(changes.iter().map(Change::sign).collect::<String>(), "-+");
 }
 
@@ -403,16 +403,4 @@ fn working_cluster_definitions_are_not_findings() {
         .map(|f| f.subject)
         .collect();
     assert_eq!(subjects, ["NAMELIST('UNUSED')"]);
-}
-
-#[test]
-fn a_subscription_without_its_topic_object_may_still_have_a_managed_queue() {
-    let [with, without] = ["DEFINE SUB(S) TOPICOBJ(GONE) DESTCLAS(MANAGED)", ""].map(queue_manager);
-    let deleted = |after: &Rehearsal| {
-        crate::deleted_managed_queues(with.queue_manager(), after.queue_manager())
-    };
-    assert_eq!(
-        (deleted(&without), deleted(&with)),
-        (vec!["S".to_owned()], vec![])
-    );
 }

@@ -101,7 +101,7 @@ fn changes_route(objects: &QueueManager, actions: Vec<Action>) -> bool {
             .filter_map(|it| definition.attributes.get(it)?.as_str())
             .any(|it| !it.trim().is_empty())
     };
-    plan(before.queue_manager(), after.queue_manager(), |_| true)
+    plan(before.queue_manager(), after.queue_manager())
         .iter()
         .any(|change| match change {
             Change::Alter { from, to } => ROUTING

@@ -12,9 +12,9 @@ use serde::{Deserialize, Serialize};
 use tracing::{error, info, warn};
 
 use super::progress_file::ProgressFile;
-use super::read_scripts;
 use super::runner::{self, Runner, Scripts};
 use super::unfinished::Unfinished;
+use super::{log_warnings, read_scripts};
 use crate::commands::CommandServer;
 use crate::commands::stages::Rules;
 use crate::error::RunError;
@@ -183,6 +183,7 @@ fn steps(server: &CommandServer, name: &QueueManagerName) -> Result<Vec<Step>, R
     for (path, script) in read_scripts(&section.first_start, name, &section.inserts) {
         let origin = |line| format!("{}: line {line}", path.display());
         for command in script.map_err(|cause| failed(path.display(), cause))? {
+            log_warnings(name, &path, &command);
             let text = command.runnable_text().unwrap_or_default();
             command
                 .statement

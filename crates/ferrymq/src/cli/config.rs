@@ -58,9 +58,12 @@ pub(crate) struct PlanArgs {
     /// MQSC script, such as the output of `config export`
     #[arg(value_name = "FILE")]
     pub(crate) file: PathBuf,
-    /// Delete objects that are not in the script, except SYSTEM.* objects and non-empty queues
+    /// Make the queue manager equal to one built from the script alone. Queues and subscriptions with messages stay
     #[arg(long)]
     pub(crate) prune: bool,
+    /// Refuse a script with warnings, such as a setting that has no effect
+    #[arg(long)]
+    pub(crate) strict: bool,
 }
 
 /// Where a script comes from.

@@ -1,7 +1,6 @@
 //! `ferrymq config`: definitions as code.
 
 mod apply;
-mod discards;
 mod import;
 mod runner;
 
@@ -10,12 +9,12 @@ use std::path::Path;
 use ferrymq_conversion::text_file::Syntax;
 use ferrymq_mqsc::{
     Change, FindingKind, Judgement, Rehearsal, ScriptCommand, Verdict, export_portable, findings,
-    lost_access, propose, read_script, risks,
+    lost_access, newly_exposed, propose, read_script, refused_publications, risks,
 };
 use serde::Serialize;
 
 use crate::cli::{ConfigCommand, PlanArgs};
-use crate::commands::sugar::unexported_queues;
+use crate::commands::sugar::{has_cluster_topics, unexported_queues};
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry};
 use crate::output::plural;
@@ -207,6 +206,7 @@ struct CheckDocument {
 
 async fn check(invocation: &mut Invocation, file: Option<&Path>) -> Result<(), Failure> {
     let (mut refused, mut others) = (Vec::new(), Vec::new());
+    let mut hears_others = false;
     let checked = match file {
         Some(path) => {
             let mut new = Rehearsal::new();
@@ -228,12 +228,16 @@ async fn check(invocation: &mut Invocation, file: Option<&Path>) -> Result<(), F
                     why.sentence()
                 )),
             }
+            // Asking the other members is worthwhile only if their publications would be refused.
+            hears_others = !refused_publications(definitions.queue_manager(), true).is_empty()
+                && has_cluster_topics(&connected).await;
             definitions
         }
     };
     let found = findings(checked.queue_manager());
     let mut warnings = risks(checked.queue_manager());
     warnings.extend(lost_access(checked.queue_manager(), &others));
+    warnings.extend(refused_publications(checked.queue_manager(), hears_others));
     let failed = !refused.is_empty();
     let output = &mut invocation.output;
     if output.is_text() {
@@ -313,13 +317,19 @@ async fn planned(
     let script = read(&args.file)?;
     let connected = invocation.connect(Retry::Yes).await?;
     let (now, version) = rehearsal(&connected).await?;
-    let proposal = propose(&now, &script, args.prune);
+    let mut proposal = propose(&now, &script, args.prune);
+    if args.strict {
+        proposal.wrong.append(&mut proposal.warnings);
+    }
     let output = &invocation.output;
     for left_out in &proposal.left_out {
         let (line, text) = (left_out.line, &left_out.text);
         output.remark(&format!(
             "skipped line {line}, which is not a definition: {text}"
         ));
+    }
+    for warning in &proposal.warnings {
+        output.remark(&format!("warning: line {}: {}", warning.line, warning.text));
     }
     for wrong in &proposal.wrong {
         output.remark(&format!("line {}: {}", wrong.line, wrong.text));
@@ -332,7 +342,21 @@ async fn planned(
         )));
     }
     if proposal.wrong.is_empty() {
-        discards::warn(invocation, &connected, &now, &proposal.changes).await?;
+        for change in &proposal.surplus {
+            let change = Vec::from_iter(change.lines().iter().map(|it| it.trim().to_owned()));
+            output.remark(&format!(
+                "warning: a record keeps more than the file gives it; only --prune makes this change: {}",
+                change.join(" ")
+            ));
+        }
+        let mut after = now.clone();
+        for statement in proposal.changes.iter().flat_map(Change::statements) {
+            // A command that is refused exposes nothing.
+            drop(after.make_true(&statement));
+        }
+        for exposure in newly_exposed(now.queue_manager(), after.queue_manager()) {
+            output.remark(&format!("warning: {exposure}"));
+        }
         return Ok((connected, now, proposal.changes, version));
     }
     let (count, path) = (proposal.wrong.len(), args.file.display());

@@ -85,6 +85,21 @@ pub(super) async fn unexported_queues(
     Ok(names)
 }
 
+/// Whether a member of the queue manager's clusters defines a cluster topic. One that does not answer has none.
+pub(super) async fn has_cluster_topics(connected: &Connected) -> bool {
+    let (client, own) = (&connected.client, connected.queue_manager());
+    let members = display_at(client, &own, "DISPLAY CLUSQMGR(*)").await;
+    for member in members.unwrap_or_default() {
+        let name = value(&member, "CLUSQMGR");
+        let topics = display_at(client, &name, "DISPLAY TOPIC(*) CLUSTER").await;
+        let cluster = value(&member, "CLUSTER");
+        if topics.is_ok_and(|all| all.iter().any(|it| value(it, "CLUSTER") == cluster)) {
+            return true;
+        }
+    }
+    false
+}
+
 /// Displays every object of a kind with all its attributes.
 pub(super) fn all(noun: &'static str) -> Command {
     Command::new("DISPLAY", noun, "*").flag("ALL")

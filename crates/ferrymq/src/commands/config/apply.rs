@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use ferrymq_client::admin_wire::RunMqscResponse;
 use ferrymq_client::{Client, ClientError};
-use ferrymq_mqsc::{Change, Rehearsal, Statement, Subject, protecting_records};
+use ferrymq_mqsc::{Change, Definition, Rehearsal, Statement, Subject, protecting_records};
+use ferrymq_objects::{AttributeValue, KeptKind, ObjectKind};
 use ferrymq_types::ReasonCode;
 
 use super::{ChangeDocument, PlanDocument, planned};
@@ -104,11 +105,12 @@ impl Step {
         matches!(self.change, Change::Remove(_))
     }
 
-    /// Whether its refusal stops the plan. `--prune` promises to leave a queue that has messages.
+    /// Whether its refusal stops the plan. `--prune` promises to leave a queue or subscription that has messages.
     fn blocks(&self) -> bool {
+        let may_stay = self.removes() || self.change.definition().subject == Subject::QueueManager;
         let refusal = self.refusal.as_ref();
         refusal.is_some_and(|it| {
-            self.is_required || !self.removes() || it.reason != ReasonCode::Q_NOT_EMPTY.get()
+            self.is_required || !may_stay || it.reason != ReasonCode::Q_NOT_EMPTY.get()
         })
     }
 
@@ -118,6 +120,32 @@ impl Step {
             return None;
         };
         (kind.is_queue() && self.refusal.is_some() && !self.blocks()).then_some(name.as_str())
+    }
+
+    /// Whether this change would harm `kept`, which stays for its messages: it ends authority checks, or deletes a subscription's topic.
+    fn harms(&self, kept: &Definition) -> bool {
+        let checks = |it: &Definition| {
+            it.attributes
+                .get("AUTHREC")
+                .and_then(AttributeValue::as_str)
+                == Some("ENABLED")
+        };
+        match (&self.change, &self.change.definition().subject) {
+            (Change::Alter { from, to }, Subject::QueueManager) => checks(from) && !checks(to),
+            (
+                Change::Remove(_),
+                Subject::Object {
+                    kind: ObjectKind::Kept(KeptKind::Topic),
+                    name,
+                },
+            ) => {
+                kept.attributes
+                    .get("TOPICOBJ")
+                    .and_then(AttributeValue::as_str)
+                    == Some(name)
+            }
+            _ => false,
+        }
     }
 
     fn document(&self) -> ChangeDocument {
@@ -195,11 +223,24 @@ impl Plan {
     }
 
     fn keep_protecting_records(&mut self, before: &Rehearsal) {
-        for index in self.opening_steps(before) {
+        let mut needed = self.opening_steps(before);
+        for kept in self
+            .0
+            .iter()
+            .filter(|it| it.refusal.is_some() && !it.blocks())
+        {
+            let steps = self.0.iter().enumerate();
+            let harmful =
+                steps.filter(|(_, it)| it.refusal.is_none() && it.harms(kept.change.definition()));
+            needed.extend(harmful.map(|(index, _)| index));
+        }
+        for index in needed {
             if let Some(step) = self.0.get_mut(index) {
                 step.refusal = Some(RunMqscResponse {
                     reason: ReasonCode::Q_NOT_EMPTY.get(),
-                    lines: vec!["it protects a queue that still has messages".to_owned()],
+                    lines: vec![
+                        "it protects a queue or subscription that still has messages".to_owned(),
+                    ],
                     ..RunMqscResponse::default()
                 });
             }
