@@ -11,6 +11,9 @@ use crate::handlers::queue_admin::queue_admin_handler;
 use crate::topics::{DURABLE_QUEUES, Origin, Subscription, is_managed};
 use crate::work::{BTreeMap, BTreeSet, Bookmark, Page, counted};
 
+/// `DESCR` of a managed queue that had messages when its subscription got another destination. It stays until it is empty.
+const KEPT_BACKLOG: &str = "Backlog of a changed subscription";
+
 /// What is remembered of a subscription that a command defined.
 struct Known {
     number: u64,
@@ -254,11 +257,16 @@ impl SubscriptionHandler<'_> {
                 }
             }
             let number = number.unwrap_or_else(|| self.journal.next_sequence().get());
-            self.add_defined(step, number, subscription);
             // The command is refused for a backlog, so these messages arrived after its check. They stay for the operator.
-            if let Some((queue, _)) = unused
-                && self.queues.get(queue).is_none_or(|it| it.depth() == 0)
-            {
+            unused.take_if(|(queue, name)| {
+                let mark = [("DESCR", AttributeValue::text(KEPT_BACKLOG))];
+                self.queues.get(*queue).is_some_and(|it| it.depth() > 0)
+                    && queue_admin_handler!(self)
+                        .alter_queue(step, name, &mark.into_iter().collect())
+                        .is_ok()
+            });
+            self.add_defined(step, number, subscription);
+            if let Some((queue, _)) = unused {
                 queue_admin_handler!(self).delete_dynamic(
                     step,
                     queue,
@@ -286,7 +294,7 @@ impl SubscriptionHandler<'_> {
         }
     }
 
-    /// Durable subscriptions are there again after a restart; empty queues without a subscription go.
+    /// Durable subscriptions are there again after a restart; queues without a subscription go, unless they keep a backlog.
     pub(crate) fn recover_subscriptions(&mut self, step: &mut Step<'_>) {
         self.bodies.recovered();
         self.topics.restart_promises(self.catalog, step.now);
@@ -341,10 +349,12 @@ impl SubscriptionHandler<'_> {
             .queues
             .iter()
             .filter(|q| {
-                is_managed(q.name())
-                    && self.catalog.is_dynamic(q.id())
-                    && !used.contains(&q.id())
-                    && q.depth() == 0
+                is_managed(q.name()) && self.catalog.is_dynamic(q.id()) && !used.contains(&q.id())
+            })
+            .filter(|q| {
+                q.depth() == 0
+                    || q.definition()
+                        .is_none_or(|it| it.base.description != KEPT_BACKLOG)
             })
             .map(|q| q.id())
             .filter(|queue| !self.topics.uses(*queue))
