@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_objects::{
-    AttributeValue, Attributes, Authority, AuthorityChange, AuthorityObject, ChannelRuleType,
-    CommandError, DeleteKind, KeptKind, ObjectKind, QueueManager, RuleChange, UNICLUS,
+    AmqpChannel, AttributeValue, Attributes, Authority, AuthorityChange, AuthorityObject,
+    ChannelRuleType, CommandError, DeleteKind, KeptKind, ObjectKind, QueueManager, RuleChange,
+    UNICLUS,
 };
 use ferrymq_types::QueueName;
 
@@ -43,21 +44,30 @@ pub fn plan(from: &QueueManager, to: &QueueManager) -> Vec<Change> {
         .into_iter()
         .chain(exported_keywords(&after));
     let keywords: BTreeSet<String> = keywords.map(str::to_owned).collect();
-    let wanted: BTreeSet<Subject> = after.iter().map(|d| key(&d.subject)).collect();
+    // An AMQP channel has the subject of a server connection, but neither can be altered into the other.
+    let identity = |d: &Definition| (key(&d.subject), AmqpChannel::is_named_in(&d.attributes));
+    let wanted: BTreeSet<_> = after.iter().map(identity).collect();
     let removed = before.iter().rev();
-    let removed = removed.filter(|d| !wanted.contains(&key(&d.subject)));
+    let removed = removed.filter(|d| !wanted.contains(&identity(d)));
     let mut changes: Vec<Change> = removed.map(|d| Change::Remove(d.clone())).collect();
-    let before = before.into_iter().map(|d| (key(&d.subject), d));
-    let mut before: BTreeMap<Subject, Definition> = before.collect();
+    let before = before.into_iter().map(|d| (identity(&d), d));
+    let mut before: BTreeMap<_, Definition> = before.collect();
     for mut to in after {
-        match before.remove(&key(&to.subject)) {
+        match before.remove(&identity(&to)) {
             None => {
                 let named = to.attributes.iter().filter(|(k, _)| keywords.contains(*k));
                 to.attributes = named.map(|(k, v)| (k.to_owned(), v.clone())).collect();
                 changes.push(Change::Add(to));
             }
-            Some(from) if from != to => changes.push(Change::Alter { from, to }),
-            Some(_) => {}
+            Some(from) => {
+                // A queue that has its full name keeps it.
+                if to.subject == key(&from.subject) {
+                    to.subject = from.subject.clone();
+                }
+                if from != to {
+                    changes.push(Change::Alter { from, to });
+                }
+            }
         }
     }
     ordered(from, changes)

@@ -96,6 +96,8 @@ fn with_prune_what_the_script_does_not_name_goes() {
             "- CHANNEL('IN') CHLTYPE(RCVR)",
             "- QLOCAL('OLD')",
             "- REDELIVERY('A')",
+            "~ QMGR",
+            "    AUTHREC(ENABLED) -> AUTHREC(AUTO)",
             "- AUTHREC PROFILE('A') OBJTYPE(QUEUE) GROUP('g')",
             "- CHLAUTH('IN') TYPE(ADDRESSMAP)",
             "    ADDRESS('192.0.2.1')",

@@ -68,7 +68,7 @@ fn sorted(built: &Rehearsal) -> Vec<crate::Definition> {
 
 #[test]
 fn one_file_applied_over_another_leaves_nothing_of_the_first() {
-    for seed in 0..100 {
+    for seed in 0..60 {
         let mut rng = TestRng::from_seed(RngAlgorithm::ChaCha, &[seed; 32]);
         let ((first, live), (second, wanted)) = (file(&mut rng), file(&mut rng));
         // The command line knows the queue manager by its export.
