@@ -10,11 +10,11 @@ async fn node() -> (Nodes, Client) {
     Nodes::single(&["DEFINE QLOCAL(A)"]).await
 }
 
-/// A publication as the topic says, which is not persistent by default.
+/// A non-persistent publication.
 fn publication(topic: &str, body: &str) -> wire::PutRequest {
     let mut put = put_to("", body.to_owned());
     if let Some(descriptor) = put.message.as_mut().and_then(|m| m.descriptor.as_mut()) {
-        descriptor.persistence = wire::Persistence::Unspecified.into();
+        descriptor.persistence = wire::Persistence::NonPersistent.into();
     }
     wire::PutRequest {
         topic_string: topic.into(),

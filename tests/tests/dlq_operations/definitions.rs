@@ -176,7 +176,7 @@ fn a_put_without_a_persistence_survives_a_restart_on_a_new_queue_manager() {
     for command in ["put PLAIN", "put ALIAS", "pub t", "put REMOTE", "put R@FAR"] {
         node.run(&format!("{command} x"));
     }
-    node.run("put PLAIN x --non-persistent");
+    node.run("put PLAIN x --nonpersistent");
     let node = node.restart();
     assert_has(&node.mqsc("DISPLAY QLOCAL(PLAIN) CURDEPTH"), "CURDEPTH(3)");
     assert_has(&node.mqsc("DISPLAY QLOCAL(FAR) CURDEPTH"), "CURDEPTH(2)");

@@ -128,6 +128,11 @@ fn regression_one_refused_command_stops_the_whole_file_and_its_dry_run() {
     assert_eq!(export(&dev), before);
 
     // A command may rely on an earlier one.
+    dev.define(&[
+        "CLEAR TOPICSTR('t') CLTRTYPE(RETAINED)",
+        "DELETE SUB(S)",
+        "DEFINE SUB(S) TOPICOBJ(T) DESTCLAS(MANAGED)",
+    ]);
     let file = home.file("file", "DELETE SUB(S)\nDELETE TOPIC(T)\nDEFINE TOPIC(U) TOPICSTR('u')\nDEFINE SUB(V) TOPICOBJ(U) DEST(FULL)");
     dev.check(&["config", "apply", &file, "--yes"], 0);
     dev.check(&["pub", "u", "y"], 0);

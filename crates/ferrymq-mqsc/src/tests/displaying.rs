@@ -102,7 +102,7 @@ AMQ8409I: Display Queue details.
    CRDATE(2000-02-28)                      CRTIME(23.59.59)
    CURDEPTH(12)                            CUSTOM( )
    DEFBIND(OPEN)                           DEFPRESP(SYNC)
-   DEFPRTY(0)                              DEFPSIST(NO)
+   DEFPRTY(0)                              DEFPSIST(YES)
    DEFREADA(NO)                            DEFSOPT(SHARED)
    DEFTYPE(PREDEFINED)                     DESCR(Orders (north))
    DISTL(NO)                               DLQSVC(NO)

@@ -98,8 +98,15 @@ fn a_member_that_joins_later_gets_what_was_defined_once() {
 fn a_difference_refuses_the_join_and_routes_stay_where_they_are() {
     let mut b = bench();
     for (name, depth, other) in [("QM1", 1, "QM2"), ("QM2", 2, "QM1")] {
-        b.at(name, define(LOCAL, "Q", &[("MAXDEPTH", number(depth))]))
-            .unwrap();
+        b.at(
+            name,
+            define(
+                LOCAL,
+                "Q",
+                &[("MAXDEPTH", number(depth)), ("DEFPSIST", word("YES"))],
+            ),
+        )
+        .unwrap();
         b.at(name, define(LOCAL, other, &[("USAGE", word("XMITQ"))]))
             .unwrap();
     }
