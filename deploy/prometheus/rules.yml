@@ -22,13 +22,19 @@ groups:
           summary: "A dead letter on {{ $labels.queue }} at {{ $labels.qmgr }} matched a rule with ALERT(YES). Run ferrymq dlq alerts."
 
       - alert: FerryMQDeadLetterHandling
-        expr: ferrymq_alert{alert!~"unattended|growing|urgent"} == 1
+        expr: ferrymq_alert{alert!~"unattended|growing|urgent|unordered"} == 1
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.queue }} at {{ $labels.qmgr }} has the alert {{ $labels.alert }}. Run ferrymq dlq alerts."
 
   - name: ferrymq-messaging
     rules:
+      - alert: FerryMQGroupsUnordered
+        expr: ferrymq_alert{alert="unordered"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.queue }} at {{ $labels.qmgr }} delivers JMS groups in any order. Set its ORDERKEY."
+
       - alert: FerryMQQueueNearFull
         expr: ferrymq_queue_depth > 0.8 * ferrymq_queue_max_depth or ferrymq_subscription_fill_ratio > 0.8
         for: 2m

@@ -51,6 +51,17 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'ferrymq_alert{qmgr="QM1",queue="Q",alert="unordered"}', values: 1x5}
+    alert_rule_test:
+      - {alertname: FerryMQDeadLetterHandling, eval_time: 1m, exp_alerts: []}
+      - alertname: FerryMQGroupsUnordered
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: warning, qmgr: "QM1", queue: "Q", alert: "unordered"}
+            exp_annotations: {summary: "Q at QM1 delivers JMS groups in any order. Set its ORDERKEY."}
+
+  - interval: 1m
+    input_series:
       - {series: 'ferrymq_queue_depth{qmgr="QM1",queue="Q"}', values: 80x9 81x30}
       - {series: 'ferrymq_queue_max_depth{qmgr="QM1",queue="Q"}', values: 100x40}
     alert_rule_test:

@@ -33,11 +33,13 @@ pub enum Alert {
     Refused,
     /// Dead messages are about to be removed, as they are kept no longer.
     Lapsing,
+    /// A queue without `ORDERKEY` has delivered JMS groups to several consumers.
+    Unordered,
 }
 
 impl Alert {
     /// Every alert, with the word for it.
-    pub const ALL: [(Self, &'static str); 8] = [
+    pub const ALL: [(Self, &'static str); 9] = [
         (Self::Unattended, "unattended"),
         (Self::Growing, "growing"),
         (Self::Urgent, "urgent"),
@@ -46,6 +48,7 @@ impl Alert {
         (Self::Looping, "looping"),
         (Self::Refused, "refused"),
         (Self::Lapsing, "lapsing"),
+        (Self::Unordered, "unordered"),
     ];
 
     /// What it means, for operators.
@@ -62,6 +65,9 @@ impl Alert {
             Self::Looping => "a message is held to prevent a dead-letter loop",
             Self::Refused => "a backout or dead-letter queue refused a message",
             Self::Lapsing => "dead letters are about to reach DLQEXPIRY",
+            Self::Unordered => {
+                "JMS groups go to several consumers in any order; set ORDERKEY('JMSXGroupID')"
+            }
         }
     }
 
@@ -97,6 +103,8 @@ pub struct Sample {
     pub refusals: u64,
     /// Whether dead messages are about to be removed.
     pub lapsing: bool,
+    /// Whether it has delivered JMS groups to several consumers, and still has no `ORDERKEY`.
+    pub unordered: bool,
 }
 
 /// What is known of a queue from the times before.
@@ -162,6 +170,7 @@ impl Watch {
             (Alert::Looping, looping),
             (Alert::Refused, self.refused.is_some()),
             (Alert::Lapsing, sample.lapsing),
+            (Alert::Unordered, sample.unordered),
         ];
         let mut changed = Vec::new();
         for (alert, is_so) in now_so {

@@ -2,7 +2,7 @@
 
 use ferrymq_client::{ConsumeMode, wire};
 use ferrymq_tests::cluster::Nodes;
-use ferrymq_tests::command_line::{Dev, Home};
+use ferrymq_tests::command_line::{Dev, Home, check};
 use ferrymq_tests::traffic::{get_from, open_input, put_to, text_property};
 
 #[test]
@@ -42,7 +42,7 @@ fn keyed(text: &'static str) -> wire::PutRequest {
 async fn inv_o7_order_applies_to_a_backlog_and_survives_a_restart() {
     let policy = "DEFINE REDELIVERY('Q') INITDELAY(3600000) MAXDELAY(3600000)";
     let (mut nodes, client) = Nodes::single(&["DEFINE QLOCAL(Q)", policy]).await;
-    nodes.expect_logged(&["FMQ9034W"]);
+    nodes.expect_logged(&["FMQ9034W", "FMQ9029W"]);
     for text in ["a1", "a2", "b1", "a3", "b2"] {
         client.put(keyed(text)).await.unwrap();
     }
@@ -53,10 +53,13 @@ async fn inv_o7_order_applies_to_a_backlog_and_survives_a_restart() {
     session.get(get_from("Q"), Some(unit)).await.unwrap();
     session.back(unit).await.unwrap();
     nodes.wait_logged(1, "FMQ9034W").await;
+    let alerts = |status| check(&nodes.run(1, &["dlq", "alerts", "--check"]), status).0;
+    assert!(alerts(1).starts_with("Q\tunordered"));
 
     nodes
         .define(1, "ALTER QLOCAL(Q) ORDERKEY('JMSXGroupID')")
         .await;
+    alerts(0);
     assert_eq!(client.get(get_from("Q")).await.unwrap().unwrap().data, "b1");
     nodes.restart(1).await;
     let client = nodes.client(1).await;

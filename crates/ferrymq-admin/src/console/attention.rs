@@ -431,6 +431,10 @@ fn describe_alert(visit: &Visit, qmgr: &str, alert: &pb::Alert) -> Description {
         "growing" => ("Dead letters arrive faster than they leave.", review),
         "urgent" => ("A dead letter matched a rule with ALERT(YES).", review),
         "lapsing" => ("Dead letters are about to be deleted by DLQEXPIRY.", review),
+        "unordered" => (
+            "JMS groups go to several consumers in any order. Set ORDERKEY to JMSXGroupID.",
+            open("queues/settings", "Change settings").only_if(visit.is_administrator()),
+        ),
         _ => ("", review),
     };
     Description {

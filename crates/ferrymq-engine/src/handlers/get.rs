@@ -611,8 +611,10 @@ impl GetHandler<'_> {
                 );
             }
         }
-        self.queues
-            .count_delivery(queue, &found.message.descriptor, step.now);
+        let descriptor = &found.message.descriptor;
+        if self.queues.count_delivery(queue, descriptor, step.now) {
+            self.dead_letters.supervise(self.queues, queue);
+        }
         self.queues.watch(self.catalog, queue, Watched::Got);
         if let Source::Handle(handle) | Source::UnderCursor(handle) = p.get.source {
             self.connections

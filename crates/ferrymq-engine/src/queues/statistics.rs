@@ -21,6 +21,7 @@ impl QueueState {
             loops: self.deaths.loops,
             refusals: self.deaths.refusals,
             lapsing: false,
+            unordered: self.unordered_reported && self.keys.is_none(),
         }
     }
 

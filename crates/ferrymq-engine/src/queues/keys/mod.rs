@@ -259,23 +259,26 @@ impl Queues {
         }
     }
 
-    /// Counts a delivery, and notes the first JMS group that a queue without `ORDERKEY` gives to one of several consumers.
+    /// Counts a delivery, and notes the first JMS group that a queue without `ORDERKEY` gives to one of several consumers. Returns
+    /// whether this is that one.
     pub(crate) fn count_delivery(
         &mut self,
         queue: ObjectId,
         descriptor: &MessageDescriptor,
         now: Timestamp,
-    ) {
+    ) -> bool {
         let Some(q) = self.by_id.get_mut(&queue) else {
-            return;
+            return false;
         };
         q.gets.count(now);
         let is_watched =
             q.inputs() > 1 && q.keys.is_none() && !q.unordered_reported && !q.keeps_expired;
-        if is_watched && descriptor.properties.get("JMSXGroupID").is_some() {
+        let is_first = is_watched && descriptor.properties.get("JMSXGroupID").is_some();
+        if is_first {
             q.unordered_reported = true;
             self.key_work.unordered.insert(q.name.clone());
         }
+        is_first
     }
 
     pub(crate) fn next_unordered(&mut self) -> Option<QueueName> {
