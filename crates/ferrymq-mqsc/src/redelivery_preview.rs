@@ -26,7 +26,10 @@ pub(crate) fn effective(name: &str, qmgr: &QueueManager) -> Option<DisplayedObje
     let fallback = RedeliveryPattern::new(name)
         .ok()
         .map(RedeliveryPolicy::empty);
-    let policies = || qmgr.redelivery.values().chain(&fallback);
+    let policies = || {
+        let all = qmgr.redelivery.values().chain(&fallback);
+        all.filter(|policy| policy.counts_for(queue.backout_threshold))
+    };
     let mut fields = effective_redelivery(name, usage, policies())?;
     let mut redelivery = redelivery_of(name, usage, policies())?;
     let overridden = match queue.backout_threshold {
@@ -150,7 +153,7 @@ pub fn dead_letter_problem(qmgr: &QueueManager, kind: ObjectKind, name: &str) ->
         let why = "DLQSVC(YES) has no effect, so no rule handles its messages; add USAGE(BACKOUT)";
         return Some(why.to_owned());
     }
-    let policy = qmgr.redelivery_for(name, usage)?;
+    let policy = qmgr.redelivery_with_threshold(name, usage, queue.backout_threshold)?;
     if let Some(target) = &policy.dead_letter_queue
         && let Some(why) = obstacle(qmgr, target, Usage::DeadLetter)
     {

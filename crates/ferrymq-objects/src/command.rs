@@ -84,6 +84,9 @@ impl Command {
     /// The first version with uniform clusters, and with queue managers that are moved and deleted by commands.
     pub const VERSION_OF_UNIFORM_CLUSTERS: u32 = 12;
 
+    /// The version that added `BOEXEMPT` of a redelivery policy.
+    pub(crate) const VERSION_OF_EXEMPTIONS: u32 = 14;
+
     /// The first version with AMQP channels.
     pub const VERSION_OF_AMQP: u32 = 11;
 

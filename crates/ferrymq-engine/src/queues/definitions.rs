@@ -114,7 +114,12 @@ impl Queues {
             state.name = name.clone();
             self.unserved.remove(&id);
             state.definition = Some(Box::new(definition.clone()));
+            // `BOTHRESH` can exempt it from a policy.
+            let was_strict = state.is_strict();
             state.resolve_policy(catalog.qmgr());
+            if was_strict && !state.is_strict() {
+                self.released.insert(id);
+            }
             self.targets.file(catalog.qmgr(), state);
             let attended = attended();
             attendance_changed = state.attended != attended;

@@ -23,7 +23,7 @@ pub(super) fn policy_of_deleted(
     subscriber: Option<&Subscriber>,
 ) -> Option<Redelivery> {
     match subscriber {
-        Some(subscriber) => qmgr.redelivery_for_subscription(name, Usage::Normal, subscriber),
+        Some(subscriber) => qmgr.redelivery_for_subscription(name, Usage::Normal, 0, subscriber),
         None => qmgr.redelivery_for(name.as_str(), Usage::Normal),
     }
 }

@@ -22,10 +22,13 @@ impl QueueState {
 
     /// What the policies of `qmgr` say of this queue.
     pub(crate) fn policy_under(&self, qmgr: &QueueManager) -> Option<Redelivery> {
-        let usage = qmgr.usage_of(self.failure_definition()?);
+        let definition = self.failure_definition()?;
+        let (usage, threshold) = (qmgr.usage_of(definition), definition.backout_threshold);
         match self.subscriber() {
-            Some(subscriber) => qmgr.redelivery_for_subscription(&self.name, usage, subscriber),
-            None => qmgr.redelivery_for(self.name.as_str(), usage),
+            Some(subscriber) => {
+                qmgr.redelivery_for_subscription(&self.name, usage, threshold, subscriber)
+            }
+            None => qmgr.redelivery_with_threshold(self.name.as_str(), usage, threshold),
         }
     }
 }

@@ -17,6 +17,7 @@ attributes! {
     ALTDATE: SHOWN => computed(|o| Some(date(o.altered)));
     ALTTIME: SHOWN => computed(|o| Some(time(o.altered)));
     BACKOFF: one_of::<Backoff>() => field(backoff as Optional);
+    BOEXEMPT: one_of::<YesNo>() => field(exempts_thresholds as Optional<YesNo>).since(Command::VERSION_OF_EXEMPTIONS);
     DESCR: DESCRIPTION => field(description);
     DLQEXPIRY: NINES => field(dead_letter_expiry as Optional).since(Command::VERSION_OF_SERVICE);
     DLQMODE: one_of::<DeadLetterMode>() => field(dead_letter_mode as Optional);

@@ -125,12 +125,14 @@ pub struct RedeliveryPolicy {
     pub expiry_name: Option<Option<QueueName>>,
     /// `MERGE`: whether fields that it does not give come from less specific patterns; if not, they have their defaults.
     pub merge: bool,
+    /// `BOEXEMPT`: whether queues with `BOTHRESH` ignore this policy. It is not inherited. Default `NO`.
+    pub exempts_thresholds: Option<bool>,
     /// `ALTDATE`, `ALTTIME`.
     pub altered: Timestamp,
 }
 
 /// What a policy says of itself, which nothing inherits.
-const OWN: [&str; 4] = ["ALTDATE", "ALTTIME", "DESCR", "MERGE"];
+const OWN: [&str; 5] = ["ALTDATE", "ALTTIME", "BOEXEMPT", "DESCR", "MERGE"];
 
 /// Where a field that no policy gives comes from.
 pub const BUILT_IN: &str = "default";
@@ -175,8 +177,15 @@ impl RedeliveryPolicy {
             expiry_suffix: None,
             expiry_name: None,
             merge: true,
+            exempts_thresholds: None,
             altered: Timestamp::ZERO,
         }
+    }
+
+    /// Whether it counts for a queue with this `BOTHRESH`.
+    #[must_use]
+    pub fn counts_for(&self, backout_threshold: u32) -> bool {
+        backout_threshold == 0 || self.exempts_thresholds != Some(true)
     }
 
     /// What holds where no policy says anything.
@@ -302,11 +311,20 @@ impl QueueManager {
     /// As [`redelivery_of`] with this queue manager's policies, but visits only those that match.
     #[must_use]
     pub fn redelivery_for(&self, name: &str, usage: Usage) -> Option<Redelivery> {
-        redelivery_of(
-            name,
-            usage,
-            Naming::Full.subject(name).candidates(&self.redelivery),
-        )
+        self.redelivery_with_threshold(name, usage, 0)
+    }
+
+    /// As [`Self::redelivery_for`], for a queue with this `BOTHRESH`.
+    #[must_use]
+    pub fn redelivery_with_threshold(
+        &self,
+        name: &str,
+        usage: Usage,
+        backout_threshold: u32,
+    ) -> Option<Redelivery> {
+        let mut policies = Naming::Full.subject(name).candidates(&self.redelivery);
+        policies.retain(|policy| policy.counts_for(backout_threshold));
+        redelivery_of(name, usage, policies)
     }
 }
 

@@ -70,12 +70,13 @@ impl QueueManager {
             && !QueueName::new(origin).is_ok_and(|name| self.queues.contains_key(&name))
     }
 
-    /// As [`Self::redelivery_for`], for the managed `queue` of a subscription, which may have ended.
+    /// As [`Self::redelivery_with_threshold`], for the managed `queue` of a subscription, which may have ended.
     #[must_use]
     pub fn redelivery_for_subscription(
         &self,
         queue: &QueueName,
         usage: Usage,
+        backout_threshold: u32,
         subscriber: &Subscriber,
     ) -> Option<Redelivery> {
         let is_named = self.redelivery.keys().any(|pattern| {
@@ -86,7 +87,7 @@ impl QueueManager {
         } else {
             [TOPICS, &dotted(&subscriber.topic)].concat()
         };
-        let mut policy = self.redelivery_for(&matched, usage)?;
+        let mut policy = self.redelivery_with_threshold(&matched, usage, backout_threshold)?;
         let dead = policy.dead_letter_queue.iter_mut();
         for name in dead.chain([&mut policy.expiry_queue]) {
             let affixes = name.split_once(&matched);

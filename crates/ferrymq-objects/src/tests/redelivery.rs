@@ -372,6 +372,7 @@ fn a_policy_goes_as_it_came() {
 fn a_policy_comes_back_from_a_snapshot_whole() {
     let given = [
         ("BACKOFF", w("EXP")),
+        ("BOEXEMPT", w("YES")),
         ("DESCR", t("orders")),
         ("DLQEXPIRY", n(60)),
         ("DLQMODE", w("SHARED")),
