@@ -85,7 +85,7 @@ pub use error::SyntaxError;
 pub use export::{Definition, Subject, definitions, export, export_portable};
 pub use exposure::{exposed_by, newly_exposed};
 pub use findings::{Finding, FindingKind, findings};
-pub use foreign::{NotReadable, Product, Translated, translate};
+pub use foreign::{DEFAULT_POLICY, NotReadable, Product, Translated, translate};
 pub use holds::{Diagnosis, Hold, HoldCause};
 pub use inherited_access::inherited_access;
 pub use inserts::fill_inserts;

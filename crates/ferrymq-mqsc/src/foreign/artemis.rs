@@ -86,8 +86,13 @@ pub(super) fn read(root: Element<'_>) -> Result<Reading, NotReadable> {
 
 /// Collects the queues of each address.
 fn addresses<'a>(reading: &mut Reading, element: Element<'a>, bindings: &mut Bindings<'a>) {
-    let why = "its queues are not created: define them, or use AUTOQ";
-    reading.leave(Verdict::Ignored, element.line(), element.name(), why);
+    // A multicast queue is a subscription.
+    let queues = element.children().flat_map(|address| {
+        let anycast = address.children().filter(|it| it.name() == "anycast");
+        let queues = anycast.flat_map(Element::children);
+        queues.filter_map(move |queue| queue.attribute("name").or(address.attribute("name")))
+    });
+    reading.declare(element, queues);
     for address in element.children() {
         let name = address.attribute("name").unwrap_or_default();
         for queue in address.children().flat_map(Element::children) {

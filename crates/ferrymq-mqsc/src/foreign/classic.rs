@@ -59,6 +59,12 @@ pub(super) fn read(root: Element<'_>) -> Result<Reading, NotReadable> {
             "redeliveryPolicy" => Redelivery::read(&mut reading, element)
                 .and_then(|policy| entry(&mut reading, element, is_default, policy))
                 .map(|entry| policies.extend(entry)),
+            "destinations" => {
+                let queues = element.children().filter(|it| it.name() == "queue");
+                let names = queues.filter_map(|queue| queue.attribute("physicalName"));
+                reading.declare(element, names.flat_map(|it| it.split(',')).map(str::trim));
+                Ok(())
+            }
             "discardingDLQBrokerPlugin" => {
                 reading.leave(Verdict::Unsupported, line, name, DISCARDS);
                 Ok(())

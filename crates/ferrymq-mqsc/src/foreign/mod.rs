@@ -16,10 +16,14 @@ mod xml;
 use std::collections::BTreeSet;
 
 use ferrymq_objects::{DELAY_MAX, Queue, QueueManager, RedeliveryPattern, quote};
+use ferrymq_types::QueueName;
 
 use crate::display::clean;
-use crate::rehearsal::{ScriptCommand, Unreadable};
+use crate::rehearsal::{Rehearsal, ScriptCommand, Unreadable};
 use crate::{Judgement, Verdict, parse};
+
+/// The redelivery policy of `ferrymq init` and `dev`. An import replaces it, unless an operator has changed it.
+pub const DEFAULT_POLICY: &str = "DEFINE REDELIVERY('>') MAXFAIL(7) INITDELAY(1000) REDELAY(1000) BACKOFF(EXP) MAXDELAY(60000) JITTER(15) DLQMODE(INDIVIDUAL) BOEXEMPT(YES) REPLACE";
 
 /// Whose configuration it is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -128,7 +132,8 @@ struct Reading {
 const ALL: &str = ">";
 
 /// Differences from both brokers.
-const DIFFERENCES: [&str; 2] = [
+const DIFFERENCES: [&str; 3] = [
+    "differs in message groups: the broker processes each JMSXGroupID in sequence, and a queue here does so only with ORDERKEY. Define each queue, and the model of AUTOQ, with ORDERKEY('JMSXGroupID')",
     "differs in scope: a subscription takes its policy and its dead-letter queue's name from its own topic string, in which / also separates words. Give topics with / and subscriptions with wildcards their own SYSTEM.TOPIC policy",
     "differs in attempts: a message that fails on a dead-letter or expiry queue stays there, and returns without limit. Let its consumer commit it, or use `ferrymq dlq purge`",
 ];
@@ -142,6 +147,22 @@ impl Reading {
             remarks: vec![clean(why)],
         };
         let part = clean(part);
+        self.left.push(Translated::Left { part, judgement });
+    }
+
+    /// Reports the queues that an element declares, with the commands that keep the order of their message groups.
+    fn declare<'a>(&mut self, element: xml::Element<'_>, queues: impl Iterator<Item = &'a str>) {
+        let why = "its queues are not created: define them, or use AUTOQ".to_owned();
+        let definitions = queues.map(|name| {
+            let name = quote(QueueName::from_address(name).as_str());
+            clean(&format!("differs in message groups: to keep their order, run DEFINE QLOCAL({name}) ORDERKEY('JMSXGroupID')"))
+        });
+        let judgement = Judgement {
+            line: element.line(),
+            verdict: Verdict::Ignored,
+            remarks: [why].into_iter().chain(definitions).collect(),
+        };
+        let part = clean(element.name());
         self.left.push(Translated::Left { part, judgement });
     }
 
@@ -205,7 +226,12 @@ impl Reading {
     }
 
     fn translated(mut self, root_line: u64, definitions: &QueueManager) -> Vec<Translated> {
-        let policies = &definitions.redelivery;
+        let mut definitions = definitions.clone();
+        let replaced = default_policy(&definitions).filter(|_| !self.is_incomplete);
+        if let Some(pattern) = &replaced {
+            definitions.redelivery.remove(pattern);
+        }
+        let (definitions, policies) = (&definitions, &definitions.redelivery);
         self.drop_overridden_defaults(definitions);
         // What others inherit from comes first.
         self.pieces.sort_by(|a, b| {
@@ -215,12 +241,14 @@ impl Reading {
         let mut known: BTreeSet<&RedeliveryPattern> = policies.keys().collect();
         let mut all = Vec::new();
         for piece in &self.pieces {
-            let verb = if known.insert(&piece.pattern) {
-                "DEFINE"
+            let text = if !known.insert(&piece.pattern) {
+                piece.text("ALTER")
+            } else if replaced.as_ref() == Some(&piece.pattern) {
+                piece.text("DEFINE") + " REPLACE"
             } else {
-                "ALTER"
+                piece.text("DEFINE")
             };
-            all.push(command(piece.line, &piece.text(verb), &piece.remarks));
+            all.push(command(piece.line, &text, &piece.remarks));
         }
         if self.names_queues_after_topics && !definitions.attributes.names_dead_letters_by_topic() {
             let remark = "individual queues are named after the topic, as on the broker, also for existing subscriptions";
@@ -231,7 +259,7 @@ impl Reading {
             ));
         }
         all.append(&mut self.left);
-        if !self.pieces.is_empty() {
+        if !self.pieces.is_empty() || !self.is_incomplete {
             let mut remarks = self.remarks;
             remarks.extend(DIFFERENCES.map(str::to_owned));
             remarks.extend(overrides(definitions));
@@ -269,6 +297,15 @@ fn command(line: u64, text: &str, remarks: &[String]) -> Translated {
         },
         remarks: remarks.iter().map(|remark| clean(remark)).collect(),
     }
+}
+
+/// The pattern of [`DEFAULT_POLICY`], if the definitions have that policy unchanged.
+fn default_policy(definitions: &QueueManager) -> Option<RedeliveryPattern> {
+    let mut new = Rehearsal::new();
+    new.apply(parse(DEFAULT_POLICY).ok()?.action()?).ok()?;
+    let policy = new.queue_manager().redelivery.values().next()?;
+    let existing = definitions.redelivery.get(&policy.pattern)?;
+    (existing.settings() == policy.settings()).then(|| policy.pattern.clone())
 }
 
 /// Remarks on existing definitions that can override imported policies.

@@ -3,7 +3,7 @@
 use ferrymq_objects::{DeliveryOrder, ExpiryAction, Redelivery, Usage};
 
 use super::{ADDRESS_SETTINGS, DEAD_LETTERS, Imported, REDELIVERY, artemis_setting, classic_entry};
-use crate::{Product, Verdict, parse};
+use crate::{DEFAULT_POLICY, Product, Verdict, parse};
 
 const TOPIC: &str = "SYSTEM.TOPIC.prices.eu";
 
@@ -164,4 +164,35 @@ fn too_many_overlaps_are_reported() {
         "<sharedDeadLetterStrategy/>",
     );
     assert_eq!(imported.judged(Verdict::Unsupported), [(1, "patterns")]);
+}
+
+#[test]
+fn the_report_gives_the_commands_that_keep_message_groups_in_order() {
+    let artemis = "<core><addresses><address name='pay-in'><anycast><queue name='pay-in'/></anycast></address>
+        <address name='news'><multicast><queue name='archive'/></multicast></address></addresses></core>";
+    let classic = "<broker><destinations><queue physicalName='pay-in'/><topic physicalName='archive'/></destinations></broker>";
+    for (product, text) in [(Product::Artemis, artemis), (Product::ActiveMq, classic)] {
+        let mut imported = Imported::of(product, text);
+        let command = "DEFINE QLOCAL('pay-in') ORDERKEY('JMSXGroupID')";
+        assert!(parse(command).is_ok() && imported.reports(command));
+        assert!(!imported.reports("QLOCAL('archive')"));
+        // Also if existing policies leave nothing to import.
+        imported.judged.clear();
+        imported.import(product, text);
+        assert!(imported.reports("differs in message groups: the broker"));
+    }
+}
+
+#[test]
+fn an_import_replaces_the_default_policy_unless_it_was_changed() {
+    for (change, attempts) in [("MAXFAIL(7)", 10), ("MAXFAIL(8)", 8)] {
+        let mut imported = Imported::new();
+        for command in [DEFAULT_POLICY, &format!("ALTER REDELIVERY('>') {change}")] {
+            let action = parse(command).unwrap().action().unwrap();
+            imported.definitions.apply(action).unwrap();
+        }
+        imported.import(Product::Artemis, "<core/>");
+        assert_eq!(imported.attempts("Q"), attempts);
+        assert_eq!(imported.policy("Q").schedule.delays(), attempts == 8);
+    }
 }
