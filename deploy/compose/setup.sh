@@ -22,4 +22,5 @@ if [ "$owner" -eq 0 ]; then
 fi
 umask 077
 printf 'OWNER=%s\nGRAFANA_PASSWORD=%s\n' "$owner" "$(head -c 18 /dev/urandom | base64)" >.env
+echo 'Create the data directories: for node in mq1 mq2 mq3; do docker compose run --rm $node store create; done'
 echo "Next: docker compose up -d. The password of Grafana's user admin is in $PWD/.env."

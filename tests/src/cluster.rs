@@ -170,7 +170,8 @@ impl Nodes {
         nodes
     }
 
-    /// Three nodes as `ferrymq init` writes them with these options, not yet started.
+    /// Three nodes as `ferrymq init` writes them with these options, not yet started. So that no test waits for a redelivery,
+    /// a threshold on `ORDERS` replaces the policy.
     ///
     /// # Panics
     /// If files cannot be written.
@@ -185,6 +186,7 @@ impl Nodes {
         init.args(["init", &hosts, &format!("--port={first}")]);
         let written = init.args(options).arg(this.directory.path()).output();
         check(&written.expect("run init"), 0);
+        let threshold = "DEFINE QLOCAL(ORDERS.BACKOUT) REPLACE\nALTER QLOCAL(ORDERS) BOTHRESH(3) BOQNAME(ORDERS.BACKOUT)\n*";
         for (number, port) in (1..=3).zip(first..) {
             let mut node = Node::new(number, None);
             node.mq.set_port(port);
@@ -192,6 +194,8 @@ impl Nodes {
             node.peer.set_port(port + 9414 - 1414);
             this.nodes.push(node);
             this.configure(number, "cluster", STEADY);
+            let script = this.path(&format!("node{number}/objects.mqsc"));
+            replace_in(&script, "DEFINE REDELIVERY", threshold);
         }
         this
     }

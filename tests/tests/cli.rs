@@ -649,7 +649,8 @@ fn properties_are_shown_as_what_they_are_whatever_the_queue_says() {
 fn an_exported_configuration_makes_the_same_one_elsewhere() {
     let (home, elsewhere) = (Home::new(), Home::new());
     let (from, to) = (Dev::start(&home), Dev::start(&elsewhere));
-    // One of every kind.
+    // One of every kind, with a policy in place of that of `dev`.
+    from.define(&["DELETE REDELIVERY('>')"]);
     let script = include_str!("../../crates/ferrymq-mqsc/src/tests/every_kind.mqsc");
     let script = format!("{script}DEFINE QLOCAL('orders.in') MAXDEPTH(7) DESCR('it''s')\n");
     let options = ["mqsc", "--url", &from.url];

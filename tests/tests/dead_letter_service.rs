@@ -29,7 +29,7 @@ async fn eighteen_deliveries_then_poison_and_the_way_back() {
     let run = |arguments: &[&str]| dev.check(arguments, 0).0;
     dev.define(&[
         "DEFINE QLOCAL(ORDERS) DEFPSIST(YES)",
-        "DEFINE REDELIVERY('ORDERS') MAXFAIL(6) DLQMODE(INDIVIDUAL)",
+        "DEFINE REDELIVERY('ORDERS') MAXFAIL(6) DLQMODE(INDIVIDUAL) MERGE(NO)",
         "DEFINE DLQRULE(AGAIN) ORIGQ(ORDERS) DLQACT(RETRY) MAXCYCLES(2) CYCLEDELAY(0)",
     ]);
     let options = ConnectOptions::new(dev.url.parse().expect("a url"));
@@ -94,7 +94,7 @@ async fn eighteen_deliveries_then_each_of_the_other_outcomes() {
         );
         dev.define(&[
             &format!("DEFINE QLOCAL({outcome}) DEFPSIST(YES)"),
-            &format!("DEFINE REDELIVERY({outcome}) MAXFAIL(6) DLQMODE(INDIVIDUAL)"),
+            &format!("DEFINE REDELIVERY({outcome}) MAXFAIL(6) DLQMODE(INDIVIDUAL) MERGE(NO)"),
             &rule,
         ]);
         client.put(put_to(outcome, outcome)).await.expect("put");
@@ -400,7 +400,9 @@ fn rules_and_policies_are_set_tried_and_removed() {
     for name in ["LATER", "REST"] {
         run(&["dlq", "rules", "remove", name]);
     }
-    run(&["dlq", "policy", "remove", "ORDERS"]);
+    for pattern in ["ORDERS", ">"] {
+        run(&["dlq", "policy", "remove", pattern]);
+    }
     dev.check(&["dlq", "rules"], 4);
     dev.check(&["dlq", "policy"], 4);
 }

@@ -6,6 +6,7 @@ Several test processes can use it at once. Set FERRYMQ_BIN to the binary.
 import contextlib
 import json
 import os
+import re
 import shlex
 import signal
 import socket
@@ -29,6 +30,8 @@ STEADY, QUICK = 10, 2
 _CLIENT_PORTS = range(22_050, 24_000, 40)
 _PEER_OFFSET = 8000
 _TRUTHY = object()
+_THRESHOLD = """DEFINE QLOCAL(ORDERS.BACKOUT) REPLACE
+ALTER QLOCAL(ORDERS) BOTHRESH(3) BOQNAME(ORDERS.BACKOUT)"""
 
 
 def wait_until(observe, expected=_TRUTHY):
@@ -154,7 +157,10 @@ class Node(Process):
 
 
 class Cluster(contextlib.ExitStack):
-    """The nodes that `ferrymq init` configures, not yet started. Closing removes them."""
+    """The nodes that `ferrymq init` configures, not yet started. Closing removes them.
+
+    So that no test waits for a redelivery, a threshold on ORDERS replaces the policy of `init`.
+    """
 
     node_type = Node
 
@@ -174,6 +180,8 @@ class Cluster(contextlib.ExitStack):
             timeout = f'election_timeout = "{election_timeout}s"'
             node.configure("cluster", timeout, 'heartbeat = "300ms"')
             node.configure("replication", timeout)
+            script = node.config.with_name("objects.mqsc")
+            script.write_text(re.sub("DEFINE REDELIVERY.*", _THRESHOLD, script.read_text()))
 
     def start(self):
         """Starts the nodes that are not running, and waits until they serve."""

@@ -10,10 +10,14 @@ use nix::unistd::{AccessFlags, access};
 use crate::config::NodeConfig;
 use crate::error::RunError;
 use crate::known_stores::KnownStores;
+use crate::small_file;
 use crate::store_files::{has_files, has_store};
 
 /// Exists while a backup is being restored.
 pub(crate) const RESTORING: &str = "restore-in-progress";
+
+/// Allows one start without definitions under `storage.require_existing`. It is lost with the directory.
+pub(crate) const NEW_NODE: &str = "new-node";
 
 /// Exists in the metadata directory of a node that was removed from its cluster.
 pub(crate) const REMOVED: &str = "removed";
@@ -50,11 +54,55 @@ pub(crate) fn check(config: &NodeConfig) -> Result<(), RunError> {
     if let Some(Finding { file, what, .. }) = incomplete(&config.node.data_dir) {
         return Err(RunError::Metadata(format!("{file}: {what}")));
     }
-    let metadata = metadata_directory(config);
-    if has_files(&metadata) {
+    let data_dir = &config.node.data_dir;
+    if !config.storage.require_existing
+        || has_files(&metadata_directory(config))
+        || data_dir.join(NEW_NODE).exists()
+    {
         return Ok(());
     }
-    check_may_create(config, &metadata).map_err(|error| RunError::metadata(&error))
+    Err(RunError::Metadata(format!(
+        "{} holds no data, and storage.require_existing is set. Mount its volume. \
+         If the disk is lost, restore a backup, or join again with `ferrymq cluster token --replace {}` (\"A disk is lost\" in docs/cluster.md). \
+         If this is a new installation, run `ferrymq store create` with this configuration",
+        data_dir.display(),
+        config.node.name
+    )))
+}
+
+/// Creates the data directory of a new node, and allows its first start.
+///
+/// # Errors
+/// [`RunError::Config`] if it holds a node's data, or what the disk says.
+pub fn create_data_directory(data_dir: &Path) -> Result<(), RunError> {
+    if has_files(&data_dir.join("metadata")) || has_files(&data_dir.join("qmgrs")) {
+        return Err(RunError::Config(format!(
+            "{} already holds data; start the node with `ferrymq serve`",
+            data_dir.display()
+        )));
+    }
+    create_if_missing(data_dir)?;
+    let text = "The node may create its data here. Its first start removes this file.\n";
+    small_file::write(&data_dir.join(NEW_NODE), text).map_err(|error| RunError::metadata(&error))
+}
+
+pub(crate) fn create_if_missing(data_dir: &Path) -> Result<(), RunError> {
+    if data_dir.is_dir() {
+        return Ok(());
+    }
+    ferrymq_journal::create_directory(data_dir).map_err(|source| RunError::DataDirectory {
+        path: data_dir.to_owned(),
+        source,
+    })
+}
+
+/// Call this once the definitions exist.
+pub(crate) fn end_first_start(data_dir: &Path) -> Result<(), StoreError> {
+    let marker = data_dir.join(NEW_NODE);
+    if marker.exists() {
+        small_file::remove(&marker)?;
+    }
+    Ok(())
 }
 
 /// For `serve --check`, which may run as another user than the node. Returns a warning for each store that is missing.
@@ -91,19 +139,6 @@ fn check_writable(directory: &Path) -> io::Result<()> {
 pub(crate) fn is_in_use(config: &NodeConfig) -> bool {
     File::open(metadata_directory(config).join("log/LOCK"))
         .is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
-}
-
-/// Refuses to create a store in `directory` under `storage.require_existing`.
-pub(crate) fn check_may_create(config: &NodeConfig, directory: &Path) -> Result<(), StoreError> {
-    if !config.storage.require_existing {
-        return Ok(());
-    }
-    let why = "it holds no data, and storage.require_existing is set: mount the volume, or unset the key to start empty";
-    Err(StoreError::io(
-        "open",
-        directory.display(),
-        io::Error::new(io::ErrorKind::NotFound, why),
-    ))
 }
 
 /// Where a node keeps its definitions.

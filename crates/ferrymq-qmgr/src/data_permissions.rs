@@ -7,8 +7,14 @@ use std::path::Path;
 
 use tracing::warn;
 
-/// The entries that `cluster join`, `backup restore`, release 0.1 or a new file system leave in a data directory.
-const EXPECTED_ENTRIES: [&str; 4] = ["metadata", "qmgrs", "known-stores", "lost+found"];
+/// The entries that `init`, `cluster join`, `backup restore`, release 0.1 or a new file system leave in a data directory.
+const EXPECTED_ENTRIES: [&str; 5] = [
+    "metadata",
+    "qmgrs",
+    "known-stores",
+    "lost+found",
+    "new-node",
+];
 
 const OTHERS: u32 = 0o007;
 const GROUP: u32 = 0o070;

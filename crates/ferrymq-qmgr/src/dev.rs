@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::sync::LazyLock;
 
 use tokio_util::sync::CancellationToken;
 
@@ -28,10 +29,10 @@ pub const QUEUE_MANAGER: &str = "QM1";
 
 const AMQP_PORT: u16 = 5672;
 
-/// Objects of a try-out queue manager; defined once, so that what was changed stays.
+/// Objects of a try-out queue manager; defined once, so that what was changed stays. `init` orders subscriptions in the same way.
 ///
 /// Source: IBM MQ, developer defaults of the container image.
-pub const OBJECTS: &str = "\
+const OBJECTS: &str = "\
 DEFINE QLOCAL(DEV.QUEUE.1) MAXDEPTH(999999999) ORDERKEY('JMSXGroupID')
 DEFINE QLOCAL(DEV.QUEUE.2) MAXDEPTH(999999999) ORDERKEY('JMSXGroupID')
 DEFINE QLOCAL(DEV.QUEUE.3) MAXDEPTH(999999999) ORDERKEY('JMSXGroupID')
@@ -45,6 +46,9 @@ ALTER QMODEL(SYSTEM.DURABLE.MODEL.QUEUE) ORDERKEY('JMSXGroupID')
 ALTER QMODEL(SYSTEM.NDURABLE.MODEL.QUEUE) ORDERKEY('JMSXGroupID')
 ALTER QMGR DEADQ(DEV.DEAD.LETTER.QUEUE)
 ";
+
+static SCRIPT: LazyLock<String> =
+    LazyLock::new(|| [OBJECTS, ferrymq_mqsc::DEFAULT_POLICY].concat());
 
 /// The configuration of a try-out node.
 #[must_use]
@@ -91,7 +95,7 @@ pub async fn run(
 ) -> Result<(), RunError> {
     run_with(
         config(options),
-        Some(OBJECTS),
+        Some(SCRIPT.as_str()),
         None,
         shutdown,
         |ready, _| on_ready(ready),
@@ -111,7 +115,7 @@ pub async fn run_with_web(
 ) -> Result<(), RunError> {
     run_with(
         config(options),
-        Some(OBJECTS),
+        Some(SCRIPT.as_str()),
         Some(app),
         shutdown,
         |ready, _| on_ready(ready),
@@ -135,5 +139,5 @@ pub async fn run_with_amqp(
     let port = if options.port == 0 { 0 } else { AMQP_PORT };
     let by_default = AmqpAddress::Preferably(([127, 0, 0, 1], port).into());
     config.set_amqp_address(amqp.map_or(by_default, AmqpAddress::Exactly));
-    run_with(config, Some(OBJECTS), Some(app), shutdown, on_ready).await
+    run_with(config, Some(SCRIPT.as_str()), Some(app), shutdown, on_ready).await
 }

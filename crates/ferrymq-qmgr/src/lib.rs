@@ -76,6 +76,7 @@ pub use backup::{
 };
 pub use clock::Clock;
 pub use connections::reload::request_reload;
+pub use data_directory::create_data_directory;
 pub use error::{RunError, StartError};
 pub use ferrymq_metadata::{
     ForcedRecovery, JOIN_TOKEN_BYTES_MAX, Joined, PeerCopy, RecoveryOptions,

@@ -23,7 +23,6 @@ use tracing::info;
 
 use crate::clock::Clock;
 use crate::config::{NodeConfig, StorageConfig, WRITE_SETS_IN_JOURNAL};
-use crate::data_directory;
 use crate::descriptors;
 use crate::engine_thread::handle::{CopyStore, PinCopy, QueueManagerHandle, WriteCopy};
 use crate::engine_thread::spill::Spill;
@@ -124,9 +123,6 @@ impl Recovery {
             return Err(store_error(refusal));
         }
         let is_new = !has_store(&path);
-        if is_new {
-            data_directory::check_may_create(config, &path).map_err(store_error)?;
-        }
         ferrymq_journal::create_directory(&path).map_err(|source| StartError::Directory {
             path: path.clone(),
             source,

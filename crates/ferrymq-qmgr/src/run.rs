@@ -173,7 +173,7 @@ pub(crate) async fn run_with(
 ) -> Result<(), RunError> {
     let _log = crate::logging::FlushOnDrop;
     data_directory::check(&config)?;
-    create_data_directory(&config)?;
+    data_directory::create_if_missing(&config.node.data_dir)?;
     data_permissions::restrict(&config.node.data_dir);
     let joined = joined(&mut config)?;
     let identity = certificates::load(&config, joined.as_ref())?;
@@ -320,15 +320,6 @@ pub(crate) async fn assemble(
         follow_command_version(&host, move |to| definitions_log.raise_revision(to)).await;
     });
     Ok((node, server))
-}
-
-fn create_data_directory(config: &NodeConfig) -> Result<(), RunError> {
-    let path = config.node.data_dir.clone();
-    if path.is_dir() {
-        return Ok(());
-    }
-    ferrymq_journal::create_directory(&path)
-        .map_err(|source| RunError::DataDirectory { path, source })
 }
 
 /// What this node was told when it joined a cluster, if it did: from then on it has the number that it was given.
@@ -494,6 +485,8 @@ async fn serve(
     on_ready: impl FnOnce() + Send,
 ) -> Result<(), RunError> {
     let host = node.host();
+    data_directory::end_first_start(&host.config().node.data_dir)
+        .map_err(|error| RunError::metadata(&error))?;
     let bindings = bindings::bind(server.security(), node.replication())?;
     // Replicas bound what they send ahead, and rely on windows that are larger.
     let peer_limits = ServerLimits::default();

@@ -240,7 +240,7 @@ pub(crate) enum Command {
     /// Show the message log or the audit log
     #[command(subcommand)]
     Log(LogCommand),
-    /// Check a node's data on disk
+    /// Create or check a node's data on disk
     #[command(subcommand)]
     Store(StoreCommand),
     /// Create, verify and restore online backups of a node
@@ -280,6 +280,8 @@ pub(crate) enum AliasesCommand {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum StoreCommand {
+    /// Create the data directory of a new node, and allow its first start. `init` does this for nodeN/data
+    Create(NodeArgs),
     /// Check every file, record, row and checksum of a stopped node. Read-only; exits with status 1 if the node would refuse to start
     Check {
         /// Data directory of the node, or of one queue manager

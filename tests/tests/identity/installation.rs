@@ -51,9 +51,12 @@ impl Installation {
             warnings: Warnings::default(),
         };
         // A small journal is quick to create, and a busy machine must not cause elections.
-        let tuned = "[storage]\nsegment = '8MiB'\njournal = '64MiB'\n[cluster]\nelection_timeout = '10s'\nheartbeat = '300ms'";
+        let small = "[storage]\nsegment = '8MiB'\njournal = '64MiB'";
+        let tuned = "[cluster]\nelection_timeout = '10s'\nheartbeat = '300ms'";
         for node in 1..=count {
-            this.configure(node, |text| text.replace("[cluster]", tuned));
+            this.configure(node, |text| {
+                text.replace("[storage]", small).replace("[cluster]", tuned)
+            });
         }
         this
     }

@@ -45,7 +45,7 @@ async fn the_manual_locks_a_queue_manager_down() {
     }
     nodes.wait_depth(1, "ORDERS", 1).await;
     nodes
-        .wait_for(1, "DISPLAY QLOCAL(ORDERS)", "BOTHRESH", "3")
+        .wait_for(1, "DISPLAY QLOCAL(ORDERS)", "MAXDEPTH", "100000")
         .await;
     for client in [
         "alice --via ADMIN.SVRCONN --subject CN=alice,OU=Administrators,O=Example",

@@ -131,6 +131,9 @@ fn the_compose_setup_writes_valid_configurations() {
             grep 0.0.0.0:9157 $config
             grep /var/lib/ferrymq/data $config
             sed -i 's,/var/lib/ferrymq/,,; s,0.0.0.0:[0-9]*,127.0.0.1:0,' $config
+            rm -r ${{config%/*}}/data
+            if ferrymq serve --check --config $config; then exit 1; fi
+            ferrymq store create --config $config
             ferrymq serve --check --config $config
         done",
         repository("deploy/compose/setup.sh").display()
@@ -174,7 +177,7 @@ fn root_is_warned_before_it_writes_to_the_data_directory_of_another_user() {
     let script = r#"
         ferrymq init c --nodes 1 --port $port >/dev/null
         sed -i '/^id =/d; /cluster.peers/,$d' c/node1/ferrymq.toml
-        chown 10001 c/node1
+        chown -R 10001 c/node1
         ferrymq backup restore missing c/node1/data 2>&1 || true
         ferrymq cluster init --config c/node1/ferrymq.toml 2>&1
     "#;

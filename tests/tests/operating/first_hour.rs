@@ -177,6 +177,7 @@ fn init_writes_the_given_hosts_and_refuses_bad_input_without_writing() {
         (&["--port=65000"], "leaves no room"),
         (&["--nodes=8"], "1..=7"),
         (&["--qmgrs=A,B", "--nodes=3"], "one name for each node"),
+        (&["--qmgrs=A", "--nodes=3"], "as many --replicas as nodes"),
         (&["--qmgrs=A,B,C,D,E,F,G,H"], "the limit is 7"),
         (&["--qmgrs=A,A"], "given twice"),
         (&["--qmgrs=bank"], "capital letter"),

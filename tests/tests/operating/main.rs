@@ -10,6 +10,7 @@ mod impersonation;
 mod imports;
 mod manual;
 mod memory;
+mod new_installation;
 mod plans;
 mod queue_names;
 pub(crate) mod shell;

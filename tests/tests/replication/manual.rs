@@ -94,13 +94,14 @@ fn the_procedures_keep_a_message_from_conversion_to_forced_recovery() {
         ferrymq init c --nodes 4 --port $port
         elect_after 2s c
         for n in 1 2 3 4; do
-            printf '[storage]\nsegment = "8MiB"\njournal = "64MiB"\n' >>c/node$n/ferrymq.toml
+            sed -i 's/^\[storage\]/&\nsegment = "8MiB"\njournal = "64MiB"/' c/node$n/ferrymq.toml
             ferrymq serve --config c/node$n/ferrymq.toml >$n.out 2>$n.log &
             pid[$n]=$!
         done
         for n in 1 2 3 4; do eventually "grep listens $n.out && grep FMQ9100I $n.log"; done
         . c/admin.env
-        ferrymq put ORDERS.BACKOUT 'from the single copy' --persistent
+        ferrymq queue create KEPT
+        ferrymq put KEPT 'from the single copy' --persistent
         ferrymq replica switch QM1 2>&1 | grep 'QM1 is not replicated'
         for verb in status switch; do
             ferrymq replica $verb QM9 2>&1 | grep '(2058): the cluster has no queue manager QM9'
@@ -138,7 +139,7 @@ fn the_procedures_keep_a_message_from_conversion_to_forced_recovery() {
         eventually "ferrymq replica status 2>&1 | grep 'QM1 has no active replica'"
         ferrymq replica recover QM1 --from node1 2>&1 | grep 'confirm with --yes'
         {recover}
-        until ferrymq get ORDERS.BACKOUT; do test $? = 6; done
+        until ferrymq get KEPT; do test $? = 6; done
         "#
     );
     let out = shell::run(&Home::new(), &script);
@@ -159,7 +160,7 @@ const THREE_NODES: &str = r#"
     serve() { ferrymq serve --config ~/c/node$1/ferrymq.toml >~/$1.out 2>~/$1.log & pid[$1]=$!; }
     crash() { for n; do kill -9 ${pid[$n]}; wait ${pid[$n]} || true; done; }
     for n in 1 2 3; do
-        printf '[storage]\nsegment = "8MiB"\njournal = "64MiB"\n' >>c/node$n/ferrymq.toml
+        sed -i 's/^\[storage\]/&\nsegment = "8MiB"\njournal = "64MiB"/' c/node$n/ferrymq.toml
         # Nine unoptimised replicas on a busy machine would hold one election after another.
         sed -i 's/^\[replication\]$/&\nelection_timeout = "1s"/' c/node$n/ferrymq.toml
         serve $n

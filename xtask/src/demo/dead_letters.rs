@@ -56,7 +56,7 @@ fn failing(cluster: &mut Cluster) -> Shown {
         cluster,
         &[
             "DEFINE QLOCAL(ORDERS) DEFPSIST(YES)",
-            "DEFINE REDELIVERY('ORDERS') MAXFAIL(3) INITDELAY(500) BACKOFF(EXP) DLQMODE(INDIVIDUAL)",
+            "DEFINE REDELIVERY('ORDERS') MAXFAIL(3) INITDELAY(500)",
             "DISPLAY REDELIVERY('*') EFFECTIVE(ORDERS)",
         ],
     )?;

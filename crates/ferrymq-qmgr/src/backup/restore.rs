@@ -9,7 +9,7 @@ use ferrymq_store::StoreError;
 
 use super::list::parts_in;
 use super::{BackupError, Manifest, cut, draft::sync_directories, freshness, manifest};
-use crate::data_directory::RESTORING;
+use crate::data_directory::{NEW_NODE, RESTORING};
 use crate::small_file;
 use crate::store_check::{StoreReport, check_stores};
 
@@ -154,10 +154,10 @@ pub fn restore_backup(
 fn check_empty(directory: &Path) -> Result<(), BackupError> {
     match std::fs::read_dir(directory) {
         Ok(entries) => {
-            // A new volume has this one.
+            // A new volume has the first, and a node that has never started the second.
             if entries
                 .flatten()
-                .all(|entry| entry.file_name() == "lost+found")
+                .all(|entry| entry.file_name() == "lost+found" || entry.file_name() == NEW_NODE)
             {
                 return Ok(());
             }

@@ -167,7 +167,7 @@ pub struct StorageConfig {
     pub journal: ByteSize,
     /// Entries of a queue manager's message log (`ferrymq dlq log`), 100 to 10,000,000. Default 100,000.
     pub message_log_entries: usize,
-    /// Refuse to create definitions or a message store, as on a volume that is not mounted. Set it after the first start. Default false.
+    /// Refuse to start without data, as on a volume that is not mounted. `ferrymq init` sets it, and `ferrymq store create` allows a first start. Default false.
     pub require_existing: bool,
 }
 

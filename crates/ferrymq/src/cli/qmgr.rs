@@ -32,7 +32,7 @@ pub(crate) struct CreateArgs {
     /// Node on which it starts [default: the one with the fewest active queue managers]
     #[arg(long, value_name = "NODE")]
     pub(crate) node: Option<String>,
-    /// Number of copies: 1, 3 or 5, spread over nodes and zones [default: as most members of its uniform cluster have, or 1]
+    /// Number of copies: 1, 3 or 5, spread over nodes and zones [default: as most members of its uniform cluster have; otherwise 3 if any queue manager has replicas, or 1]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) replicas: Option<u32>,
     /// Uniform cluster to join [default: the only one, if there is one]

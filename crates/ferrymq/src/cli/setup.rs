@@ -15,15 +15,15 @@ pub(crate) struct InitArgs {
     /// Directory to write; it must be empty or not exist
     #[arg(value_name = "DIR")]
     pub(crate) directory: PathBuf,
-    /// Number of nodes, 1 to 7, with one queue manager each [default: the number of hosts, names or replicas]
+    /// Number of nodes, 1 to 7 [default: the number of hosts, names or replicas]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=i64::from(NODES_MAX)))]
     pub(crate) nodes: Option<u8>,
-    /// Name of each node's queue manager, separated by commas. Clusters that exchange messages need different names [default: QM1,QM2,...]
+    /// Name of each node's queue manager, separated by commas, or one name for one queue manager with a replica on every node. Clusters that exchange messages need different names [default: QM1,QM2,...]
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = parse::name::<QueueManagerName>)]
     pub(crate) qmgrs: Vec<QueueManagerName>,
-    /// Keep each queue manager on this many of the nodes: 1, 3 or 5
-    #[arg(long, value_name = "N", default_value_t = 1)]
-    pub(crate) replicas: u8,
+    /// Keep each queue manager on this many of the nodes: 1, 3 or 5 [default: 3 if --hosts names three or more machines, otherwise 1]
+    #[arg(long, value_name = "N")]
+    pub(crate) replicas: Option<u8>,
     /// Make the queue managers one uniform cluster, whose queues of one name act as one queue [default name: UNIFORM]
     #[arg(long, value_name = "NAME", num_args = 0..=1, require_equals = true, default_missing_value = "UNIFORM", value_parser = parse::name::<ferrymq_types::ClusterName>)]
     pub(crate) uniform: Option<ferrymq_types::ClusterName>,

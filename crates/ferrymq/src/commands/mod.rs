@@ -200,6 +200,7 @@ async fn perform(invocation: &mut Invocation, command: Command) -> Result<(), Fa
         Command::Log(LogCommand::Account(args)) => account::run(invocation, &args).await,
         Command::Bench(command) => bench::run(invocation, command).await,
         Command::Backup(command) => backup::run(invocation, command).await,
+        Command::Store(StoreCommand::Create(node)) => store::create(invocation, &node.config),
         Command::Store(StoreCommand::Check { directory }) => store::check(invocation, &directory),
         Command::Completion { shell } => completion(invocation, shell),
         Command::Man { directory } => man::run(&directory),

@@ -1,13 +1,37 @@
-//! `ferrymq store check`.
+//! `ferrymq store create` and `check`.
 
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
+use ferrymq_qmgr::config::NodeConfig;
 use ferrymq_qmgr::{CheckError, StoreReport, check_stores};
 use serde::Serialize;
 
 use crate::failure::Failure;
 use crate::invocation::Invocation;
 use crate::output::plural;
+
+pub(crate) fn create(invocation: &mut Invocation, config: &Path) -> Result<(), Failure> {
+    let data_dir = NodeConfig::load(config)?.node.data_dir;
+    let device = |path: &Path| path.metadata().ok().map(|it| it.dev());
+    let is_mount = device(&data_dir) != device(&data_dir.join(".."));
+    // Without the volume, the node would find the directory that `init` created, and start empty.
+    if is_mount && data_dir == config.with_file_name("data") && !data_dir.is_symlink() {
+        return Err(Failure::Usage(format!(
+            "the volume at {} may hide the data directory that `init` created; set node.data_dir to a directory inside the volume",
+            data_dir.display()
+        )));
+    }
+    super::data_owner::warn_if_root(invocation, &data_dir);
+    ferrymq_qmgr::create_data_directory(&data_dir)?;
+    let text = format!(
+        "{} is ready for the first start: ferrymq serve --config {}",
+        data_dir.display(),
+        config.display()
+    );
+    let document = serde_json::json!({"data_dir": data_dir});
+    invocation.output.answer(&text, &document)
+}
 
 #[derive(Debug, Serialize)]
 struct StoreDocument<'a> {

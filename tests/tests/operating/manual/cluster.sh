@@ -42,14 +42,15 @@ doc runbook/first-look.1
 printed MQRC_Q_FULL
 doc runbook/daily-checks.1
 grep ORDERS QM1.mqsc
-fail 3 'customer locked' ORDERS
-eventually 'depth ORDERS.BACKOUT 1'
+mqsc "ALTER REDELIVERY('>') MAXFAIL(1)"
+fail 1 'customer locked' ORDERS
+eventually 'depth DLQ.ORDERS 1'
 doc runbook/ferrymqdeadletterspresent.1
 printed 'customer locked'
 depth ORDERS 1
 doc runbook/ferrymqdeadlettersgrowing.1
 doc runbook/ferrymqhighvaluedeadletter.1
-printed ORDERS.BACKOUT
+printed DLQ.ORDERS
 doc runbook/ferrymqdeadletterhandling.1
 printed 'HELD(0)'
 doc runbook/ferrymqqueuenearfull.1
@@ -108,7 +109,7 @@ doc cluster-queues/suspending-and-removing-members.2
 eventually 'ferrymq put ORDERS order 2>&1 | grep 2085'
 
 doc dead-letters/dead-letters.1
-mqsc 'DEFINE QLOCAL(ORDERS) BOTHRESH(1)'
+mqsc 'DEFINE QLOCAL(ORDERS)' -e "DEFINE REDELIVERY('ORDERS') MAXFAIL(1)"
 fail 1 broken ORDERS
 eventually 'depth DLQ.ORDERS 1'
 application_reads cluster ORDERS

@@ -4,7 +4,7 @@ ferrymq dev --port 0 >dev.out &
 eventually 'grep context: dev.out'
 doc dead-letters/dead-letters.1
 printed 'MAXFAIL(11)'
-mqsc 'DEFINE QLOCAL(ORDERS) BOTHRESH(1)' -e 'DEFINE QLOCAL(ORDERS.REPAIR)'
+mqsc "DEFINE REDELIVERY('ORDERS') MAXFAIL(1)" -e 'DEFINE QLOCAL(ORDERS)' -e 'DEFINE QLOCAL(ORDERS.REPAIR)'
 
 # Something for each command of the list: a poison message, dead letters for each filter, and a delayed message.
 mqsc 'DEFINE DLQRULE(POISON) DLQACT(RETRY) MAXCYCLES(0)'
@@ -16,7 +16,7 @@ fail 10 locked ORDERS --count 10
 fail 1 invalid ORDERS --property region=EU
 fail 3 invalid ORDERS --count 3
 eventually 'depth DLQ.ORDERS 15'
-mqsc 'ALTER QLOCAL(ORDERS) BOTHRESH(2)' -e "DEFINE REDELIVERY('ORDERS') INITDELAY(900000) MAXDELAY(900000)"
+mqsc "ALTER REDELIVERY('ORDERS') MAXFAIL(2) INITDELAY(900000) MAXDELAY(900000)"
 fail 1 busy ORDERS --msgid 02
 doc dead-letters/inspecting-and-retrying.1 'show ID' 'show 01' '--id ID' '--id 02'
 depth ORDERS 13

@@ -28,13 +28,13 @@ depth() { mqsc "DISPLAY QLOCAL($1) CURDEPTH" | grep -F "CURDEPTH($2)"; }
 # fail TIMES CAUSE QUEUE [PUT OPTIONS]...: puts to the queue, then backs out that many gets.
 fail() {
     ferrymq put "$3" order --persistent "${@:4}"
-    for _ in $(seq "$1"); do ferrymq get "$3" --rollback --cause "$2"; done
+    for _ in $(seq "$1"); do ferrymq get "$3" --rollback --cause "$2" --wait 60s; done
 }
 
 # create_cluster NODES: writes cluster/, with small journals that are quick to create, and connects as its administrator.
 create_cluster() {
     ferrymq init cluster --hosts "$(yes $host | head -"$1" | paste -sd,)" --port $port
-    sed -i 's/^\[tls\]/[storage]\nmax_message = "1MiB"\nsegment = "2MiB"\njournal = "16MiB"\n\n&/' cluster/node?/ferrymq.toml
+    sed -i 's/^\[storage\]/&\nmax_message = "1MiB"\nsegment = "2MiB"\njournal = "16MiB"/' cluster/node?/ferrymq.toml
     # No spontaneous elections on an overloaded machine.
     elect_after 20s cluster
     . cluster/admin.env

@@ -150,7 +150,7 @@ fn replicas_spread_over_zones_and_an_interrupted_drain_is_completed_by_repeating
     assert_eq!(nodes("A")[1..], ["node3", "node4"]);
     assert_eq!(site.listed("node4")["active"], 1);
 
-    site.run("qmgr create C --node node4");
+    site.run("qmgr create C --replicas 1 --node node4");
     site.refuse("cluster leave node4 --yes", 1, &["cluster drain node4"]);
     let mut drain = site
         .nodes

@@ -40,7 +40,8 @@ fn uniform_cluster(definitions: &Definitions, asked: Option<&str>) -> Result<Str
     }
 }
 
-/// As many copies as most members have; of two numbers that are equally common, the higher.
+/// As many copies as most members have; of two numbers that are equally common, the higher. Without members, three if any queue
+/// manager has replicas.
 fn usual_copies(definitions: &Definitions, cluster: &str) -> usize {
     let mut votes = BTreeMap::<usize, usize>::new();
     let cluster = ClusterName::new(cluster).ok();
@@ -49,7 +50,9 @@ fn usual_copies(definitions: &Definitions, cluster: &str) -> usize {
         *votes.entry(copies).or_default() += 1;
     }
     let most = votes.into_iter().max_by_key(|(_, votes)| *votes);
-    most.map_or(1, |(copies, _)| copies)
+    let mut all = definitions.queue_managers.values();
+    let has_replicas = all.any(|it| it.attributes.replicas().len() > 1);
+    most.map_or(if has_replicas { 3 } else { 1 }, |(copies, _)| copies)
 }
 
 fn exists(name: &QueueManagerName) -> Status {

@@ -35,6 +35,8 @@ struct HealthDocument {
     problems: Vec<String>,
     /// Each is among the problems too.
     held: Vec<HeldQueue>,
+    /// Queue managers that do not survive the loss of a disk. They are no problem, because an operator may want them.
+    single_copies: BTreeSet<String>,
 }
 
 /// The last entry of the definitions that any node has applied.
@@ -85,6 +87,19 @@ pub(super) fn reachable_queue_managers(
             names.insert(set.queue_manager.clone());
         } else {
             names.remove(&set.queue_manager);
+        }
+    }
+    names
+}
+
+fn single_copies(members: &[Member], replicas: &[ReplicaSet]) -> BTreeSet<String> {
+    let hosted = members.iter().flat_map(|m| m.queue_managers.clone());
+    let mut names: BTreeSet<_> = hosted.collect();
+    for set in replicas {
+        if set.replicas.len() > 1 {
+            names.remove(&set.queue_manager);
+        } else {
+            names.insert(set.queue_manager.clone());
         }
     }
     names
@@ -154,6 +169,7 @@ impl HealthDocument {
             may_fail: up.saturating_sub(voters / 2 + 1),
             problems,
             held: Vec::new(),
+            single_copies: single_copies(&members.members, replicas),
         }
     }
 
@@ -227,6 +243,12 @@ pub(super) async fn run(invocation: &mut Invocation, skip_channels: bool) -> Res
         .await;
     if invocation.output.is_text() {
         invocation.output.lines(&health.problems)?;
+        if !health.single_copies.is_empty() {
+            let names = Vec::from_iter(health.single_copies.iter().cloned()).join(", ");
+            invocation.output.line(&format!(
+                "single copies, whose messages are lost with one disk: {names}; on three nodes, `ferrymq qmgr move NAME --replicas 3` adds replicas"
+            ))?;
+        }
     }
     let voters = members.members.iter().filter(|m| m.voter);
     let summary = health.summary(voters.filter(|m| m.role != "unreachable").count());
@@ -268,6 +290,7 @@ mod tests {
                 may_fail,
                 problems: Vec::new(),
                 held: Vec::new(),
+                single_copies: BTreeSet::new(),
             };
             assert_eq!(
                 health.summary(reachable),

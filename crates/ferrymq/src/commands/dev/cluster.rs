@@ -26,7 +26,7 @@ use crate::failure::Failure;
 use crate::invocation::Invocation;
 
 /// A smaller journal than the default, because the nodes share one disk.
-const STORAGE: &str = "\n[storage]\nsegment = \"16MiB\"\njournal = \"128MiB\"\n";
+const STORAGE: &str = "segment = \"16MiB\"\njournal = \"128MiB\"\n";
 
 /// Runs the cluster in `directory` until the process is told to stop.
 pub(super) async fn run(
@@ -81,7 +81,7 @@ fn prepare(
 ) -> Result<(), Failure> {
     let first = configuration_path(directory, 1);
     if !first.exists() {
-        let nodes = topology::plan(Some(count), &[], port, replicas.unwrap_or(1))?;
+        let nodes = topology::plan(Some(count), &[], port, replicas)?;
         let nodes = topology::in_uniform_cluster(nodes, uniform)?;
         return init::create(directory, &nodes, STORAGE);
     }

@@ -56,12 +56,8 @@ fn transmission_queue_records(name: &str) -> String {
 }
 
 pub(super) fn definitions(node: &Node, all: &[Node]) -> String {
-    let connection_names = |node: &Node| {
-        let names: Vec<_> = node
-            .replicas(all)
-            .into_iter()
-            .map(Node::connection_name)
-            .collect();
+    let connection_names = |nodes: Vec<&Node>| {
+        let names: Vec<_> = nodes.into_iter().map(Node::connection_name).collect();
         names.join(",")
     };
     let link = |other: &Node| {
@@ -69,11 +65,13 @@ pub(super) fn definitions(node: &Node, all: &[Node]) -> String {
             include_str!("link.mqsc"),
             qmgr = node.queue_manager(),
             other = other.queue_manager(),
-            conname = connection_names(other),
+            conname = connection_names(other.replicas(all)),
             subject = other.peer_pattern(),
         ) + &transmission_queue_records(&other.queue_manager())
     };
-    let others = all.iter().filter(|other| other.number() != node.number());
+    let others = all
+        .iter()
+        .filter(|other| other.queue_manager() != node.queue_manager());
     let (links, client_channels, joining) = match node.uniform_cluster() {
         Some(cluster) => (
             String::new(),
@@ -89,17 +87,24 @@ pub(super) fn definitions(node: &Node, all: &[Node]) -> String {
             format!(
                 include_str!("client_channels.mqsc"),
                 qmgr = node.queue_manager(),
-                conname = connection_names(node),
-                home = node.connection_name(),
+                conname = connection_names(node.replicas(all)),
+                home = connection_names(node.homes(all)),
                 subject = node.peer_pattern(),
             ),
             String::new(),
         ),
     };
+    // In a uniform cluster, one member would serve an ordered queue.
+    let order = match node.uniform_cluster() {
+        Some(_) => "",
+        None => "ALTER QLOCAL(ORDERS) ORDERKEY('JMSXGroupID')\n",
+    };
     format!(
         include_str!("objects.mqsc"),
         qmgr = node.queue_manager(),
         amqp_port = node.port(Listener::Amqp),
+        policy = ferrymq_mqsc::DEFAULT_POLICY,
+        order = order,
         links = links,
         client_channels = client_channels,
         joining = joining,
@@ -124,7 +129,8 @@ pub(super) fn ccdt(nodes: &[Node]) -> String {
             },
         })
     };
-    let named = nodes.iter().map(|node| {
+    let firsts = || nodes.iter().filter(|node| node.is_first());
+    let named = firsts().map(|node| {
         let (weight, affinity) = match node.uniform_cluster() {
             Some(_) => (1, "none"),
             None => (0, "preferred"),
@@ -138,14 +144,12 @@ pub(super) fn ccdt(nodes: &[Node]) -> String {
             affinity,
         )
     });
-    let uniform = nodes.iter().filter_map(|node| {
+    let uniform = firsts().filter_map(|node| {
         let cluster = node.uniform_cluster()?.as_str();
-        Some(entry(&[node], "APP.SVRCONN", cluster, 1, "none"))
+        Some(entry(&node.homes(nodes), "APP.SVRCONN", cluster, 1, "none"))
     });
     // A client of a group names no queue manager, so each address stands for the one in its `node.qmgrs`.
-    let group = nodes
-        .iter()
-        .map(|node| entry(&[node], "APP.ANY.SVRCONN", "ANY", 1, "none"));
+    let group = firsts().map(|node| entry(&node.homes(nodes), "APP.ANY.SVRCONN", "ANY", 1, "none"));
     format!(
         "{:#}\n",
         json!({"channel": named.chain(uniform).chain(group).collect::<Vec<_>>()})

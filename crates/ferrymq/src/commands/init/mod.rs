@@ -25,13 +25,15 @@ pub(super) const ADMIN_CHANNEL: &str = "ADMIN.SVRCONN";
 pub(crate) fn run(invocation: &mut Invocation, args: &InitArgs) -> Result<(), Failure> {
     let named = names::check(&args.qmgrs, args.uniform.is_none())
         .map_err(|text| Failure::Usage(format!("--qmgrs: {text}")))?;
-    let count = args.nodes.or(named.filter(|_| args.hosts.is_empty()));
+    let one_for_each = named.filter(|count| *count > 1 && args.hosts.is_empty());
+    let count = args.nodes.or(one_for_each);
     let nodes = topology::plan(count, &args.hosts, args.port, args.replicas)?;
     let nodes = topology::with_names(nodes, &args.qmgrs)?;
     let nodes = topology::in_uniform_cluster(nodes, args.uniform.as_ref())?;
     let directory = &args.directory;
     create(directory, &nodes, "")?;
     let output = &mut invocation.output;
+    let copies = nodes[0].replicas(&nodes).len();
     if !output.is_text() {
         let node = |node: &Node| {
             json!({
@@ -42,12 +44,17 @@ pub(crate) fn run(invocation: &mut Invocation, args: &InitArgs) -> Result<(), Fa
         };
         return output.document(&json!({
             "nodes": nodes.iter().map(node).collect::<Vec<_>>(),
+            "replicas": copies,
             "ccdt": directory.join("ccdt.json"),
             "admin_env": directory.join("admin.env"),
             "app_env": directory.join("app.env"),
         }));
     }
     let file = |name: &str| shell_word(&directory.join(name));
+    output.line(&match copies {
+        1 => "Each queue manager has a single copy: its messages are lost with its node's disk. For production, use --replicas 3.".to_owned(),
+        _ => format!("Each queue manager has {copies} copies, one on each of {copies} nodes."),
+    })?;
     output.line("Start each node. To run one on another machine, copy its directory there.")?;
     for node in &nodes {
         output.line(&format!(
@@ -73,7 +80,7 @@ pub(super) fn configuration_path(directory: &Path, number: usize) -> PathBuf {
     directory.join(format!("node{number}/ferrymq.toml"))
 }
 
-/// Writes a cluster into `directory`, which must be empty or absent. `extra` is added to each node's configuration.
+/// Writes a cluster into `directory`, which must be empty or absent. `extra` is added to each node's `[storage]`.
 pub(super) fn create(directory: &Path, nodes: &[Node], extra: &str) -> Result<(), Failure> {
     let failed =
         |error| Failure::Usage(format!("cannot write to {}: {error}", directory.display()));
@@ -128,6 +135,7 @@ pub(super) fn create(directory: &Path, nodes: &[Node], extra: &str) -> Result<()
             &subdirectory(&name)?,
             "node",
         ))?;
+        ferrymq_qmgr::create_data_directory(&staging.path().join(&name).join("data"))?;
         write(&format!("{name}/ca.crt"), &root.certificate_pem)?;
         write(
             &format!("{name}/ferrymq.toml"),

@@ -1,5 +1,6 @@
 //! The hosts and ports of a new cluster.
 
+use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::ops::Range;
 
@@ -30,6 +31,8 @@ const FREE_PORT_ATTEMPTS: usize = 100;
 pub(crate) struct Node {
     number: usize,
     queue_manager: String,
+    /// The cluster has one queue manager, which every node lists in `node.qmgrs`.
+    is_shared: bool,
     host: String,
     client_port: u16,
     /// How many nodes hold its queue manager.
@@ -55,8 +58,22 @@ impl Node {
         self.uniform_cluster.as_ref()
     }
 
+    /// Whether it creates its queue manager. Each queue manager has one such node.
+    pub(crate) const fn is_first(&self) -> bool {
+        !self.is_shared || self.number == 1
+    }
+
+    /// The nodes that list its queue manager in `node.qmgrs`.
+    pub(crate) fn homes<'a>(&self, all: &'a [Self]) -> Vec<&'a Self> {
+        let lists_it = |node: &&Self| node.queue_manager == self.queue_manager;
+        all.iter().filter(lists_it).collect()
+    }
+
     /// Nodes, administrators and applications each have their own OU, because SSLPEER ignores attributes that it does not name.
     pub(crate) fn subject(&self) -> String {
+        if self.is_shared {
+            return format!("CN=node{},OU=Nodes,O=FerryMQ", self.number);
+        }
         format!("CN={},OU=Nodes,O=FerryMQ", self.queue_manager)
     }
 
@@ -72,11 +89,11 @@ impl Node {
         }
     }
 
-    /// The nodes that hold its queue manager: this one and the next ones.
+    /// The nodes that hold its queue manager: the one that creates it, and the next ones.
     pub(crate) fn replicas<'a>(&self, all: &'a [Self]) -> Vec<&'a Self> {
         all.iter()
             .cycle()
-            .skip(self.number - 1)
+            .skip(if self.is_shared { 0 } else { self.number - 1 })
             .take(self.replicas.into())
             .collect()
     }
@@ -125,13 +142,20 @@ fn loopback(host: &str) -> Option<IpAddr> {
     host.parse().ok().filter(IpAddr::is_loopback)
 }
 
+/// Equal for hosts that are known to be the same.
+fn machine(host: &str) -> Result<IpAddr, String> {
+    loopback(host).ok_or_else(|| host.to_ascii_lowercase())
+}
+
 /// The nodes that `--nodes`, `--hosts`, `--port` and `--replicas` describe.
 pub(crate) fn plan(
     count: Option<u8>,
     hosts: &[String],
     port: Option<u16>,
-    replicas: u8,
+    replicas: Option<u8>,
 ) -> Result<Vec<Node>, Failure> {
+    let machines: BTreeSet<_> = hosts.iter().map(|host| machine(host.trim())).collect();
+    let replicas = replicas.unwrap_or(if machines.len() >= 3 { 3 } else { 1 });
     if ![1, 3, 5].contains(&replicas) {
         return Err(Failure::Usage(format!(
             "--replicas is {replicas}; use 1 for a single copy, 3 to survive the loss of one node, or 5 for two"
@@ -161,15 +185,18 @@ pub(super) fn with_names(
     mut nodes: Vec<Node>,
     names: &[QueueManagerName],
 ) -> Result<Vec<Node>, Failure> {
-    if !names.is_empty() && names.len() != nodes.len() {
+    let is_shared =
+        names.len() == 1 && nodes.len() > 1 && nodes.len() == usize::from(nodes[0].replicas);
+    if !names.is_empty() && names.len() != nodes.len() && !is_shared {
         return Err(Failure::Usage(format!(
-            "--qmgrs names {}, but the number of nodes is {}; give one name for each node",
+            "--qmgrs names {}, but the number of nodes is {}; give one name for each node, or one name with as many --replicas as nodes",
             names.len(),
             nodes.len()
         )));
     }
-    for (node, name) in nodes.iter_mut().zip(names) {
+    for (node, name) in nodes.iter_mut().zip(names.iter().cycle()) {
         node.queue_manager = name.to_string();
+        node.is_shared = is_shared;
     }
     Ok(nodes)
 }
@@ -226,14 +253,16 @@ fn checked_hosts(count: Option<u8>, hosts: &[String]) -> Result<Vec<&str>, Strin
 
 /// Nodes that share a host get consecutive ports.
 fn on_port(hosts: &[&str], port: u16, replicas: u8) -> Vec<Node> {
-    let key = |host: &str| loopback(host).ok_or_else(|| host.to_ascii_lowercase());
     let mut nodes: Vec<Node> = Vec::new();
     for (number, &host) in (1..).zip(hosts) {
-        let neighbour = nodes.iter().rfind(|node| key(&node.host) == key(host));
+        let neighbour = nodes
+            .iter()
+            .rfind(|node| machine(&node.host) == machine(host));
         let client_port = neighbour.map_or(port, |node| node.client_port + 1);
         nodes.push(Node {
             number,
             queue_manager: format!("QM{number}"),
+            is_shared: false,
             host: host.to_owned(),
             client_port,
             replicas,

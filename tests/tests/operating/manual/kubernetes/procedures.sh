@@ -26,7 +26,7 @@ extraConfig: |
   election_timeout = "10s"
   heartbeat = "300ms"
 END
-doc deployment/kubernetes.1 'init cluster' 'init cluster --uniform' 'helm install' 'helm install -f values.yaml'
+doc deployment/kubernetes.1 'init cluster' 'init cluster --uniform --replicas 1' replicas=3, '' 'helm install' 'helm install -f values.yaml'
 api api/v1/namespaces/ferrymq/persistentvolumeclaims -H Content-Type:application/yaml --data-binary @- >/dev/null <<'END'
 metadata: {name: mq-backup}
 spec: {accessModes: [ReadWriteMany], resources: {requests: {storage: 50Gi}}}
