@@ -307,7 +307,7 @@ fn queues_are_created_listed_and_shown_under_the_name_as_typed() {
     ]);
     assert_eq!(
         run("queue list order", 0).0,
-        "order-events\tQLOCAL\t1\t7\t0\tYES\norder-hints\tQLOCAL\t0\t5000\t0\tNO\norders\tQALIAS\t-\t-\t-\tNO\n"
+        "order-events\tQLOCAL\t1\t7\t0\tYES\norder-hints\tQLOCAL\t0\t5000\t0\tNO\norders\tQALIAS\t-\t-\t-\tYES\n"
     );
     assert!(!run("queue list", 0).0.contains("SYSTEM."));
     assert_has(&run("queue list SYSTEM", 0).0, "SYSTEM.DEFAULT.LOCAL.QUEUE");
