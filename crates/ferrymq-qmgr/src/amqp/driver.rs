@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use ferrymq_amqp::{Command, Error, Event};
 use ferrymq_engine::Failure;
+use ferrymq_types::ReasonCode;
 use futures::future::BoxFuture;
 use tokio::time::{Sleep, sleep};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
@@ -15,7 +16,7 @@ use super::bridge::{Bridge, Peer};
 use super::client_ids::ClientId;
 use super::wire::Wire;
 use super::{error_of, tell, try_again};
-use crate::application::{AnswerSource, CallSink, End};
+use crate::application::{Answer, AnswerSource, CallSink, End};
 use crate::sessions::evacuation::Scope;
 
 const STOPPED: &str = "the queue manager has stopped on this node";
@@ -42,7 +43,7 @@ enum Phase {
     Open,
     /// The peer has asked to close, or is sent to another member. It is told when its earlier work is durable.
     Closing,
-    /// The node stops. Calls that are under way are still answered, so that few commits are left in doubt.
+    /// The node or the queue manager stops. Calls that are under way are still answered, so that few commits are left in doubt.
     Stopping,
 }
 
@@ -99,7 +100,7 @@ impl Driver {
                 self.bridge.dismiss();
             }
             if self.phase == Phase::Open && stop.as_mut().poll(cx).is_ready() {
-                self.phase = Phase::Stopping;
+                self.stop();
             }
             for _ in 0..ROUNDS_MAX {
                 match self.round(wire, cx) {
@@ -116,6 +117,11 @@ impl Driver {
         drop(self);
         wire.answer_first_declares().await;
         tell(wire.connection(), Command::Close(error));
+    }
+
+    fn stop(&mut self) {
+        self.phase = Phase::Stopping;
+        self.bridge.forget_links();
     }
 
     /// Does what can be done now, and returns whether that was anything. The error is the one to close the connection with.
@@ -219,14 +225,19 @@ impl Driver {
                 return Err(Some(try_again(STOPPED)));
             }
         }
-        let mut result = Ok(true);
+        let (mut result, mut is_stopping) = (Ok(true), false);
         self.answers.take(|caller, call, answer| {
             let mut peer = Peer::new(wire.connection(), caller);
-            if let Err(error) = self.bridge.on_answer(&mut peer, call, answer) {
+            if matches!(&answer, Answer::Failed(it) if it.reason == ReasonCode::STOPPING) {
+                is_stopping = true;
+            } else if let Err(error) = self.bridge.on_answer(&mut peer, call, answer) {
                 result = Err(Some(error));
             }
             true
         });
+        if is_stopping {
+            self.stop();
+        }
         result
     }
 
@@ -285,8 +296,11 @@ impl Driver {
         };
         self.sink = match busy.as_mut().poll(cx) {
             Poll::Pending => Sink::Busy(busy),
-            Poll::Ready(submitted) => {
-                let (sink, answers) = submitted.map_err(|_| try_again(STOPPED))?;
+            Poll::Ready(Err(_)) => {
+                self.stop();
+                return Ok(true);
+            }
+            Poll::Ready(Ok((sink, answers))) => {
                 for answer in answers {
                     tell(wire.connection(), answer);
                 }

@@ -394,6 +394,11 @@ impl Bridge {
         self.calls.ask(last, Pending::Detach(id));
     }
 
+    /// Keeps later answers from detaching a link. After a stop, a client restores only the links that ended with its connection.
+    pub(in crate::amqp) fn forget_links(&mut self) {
+        self.links.clear();
+    }
+
     /// Refuses a link, or ends it with an error.
     pub(super) fn fail(&mut self, peer: &mut Peer<'_>, id: LinkId, error: Error) {
         let error = self.with_probe_advice(id, error);
