@@ -35,7 +35,7 @@ _FATAL_REASONS = (Reason.CONNECTION_BROKEN, Reason.Q_MGR_STOPPING, Reason.IN_DOU
 
 
 class NotSentError(ConnectionLostError):
-    """The session had already ended, so the call certainly had no effect."""
+    """The session had ended before the node read the call, so it certainly had no effect."""
 
 
 class Pending(Future[pb.SessionAnswer]):
@@ -156,8 +156,11 @@ class Session:
         self.failure = self.failure or failure
         unanswered, self._pending = self._pending, {}
         self._outgoing.clear()
+        # A stopping node answers each call that took effect before it ends the session with this.
+        is_orderly = failure.reason == Reason.Q_MGR_QUIESCING
+        lost = NotSentError if is_orderly else ConnectionLostError
         for pending in unanswered.values():
-            pending.fail(ConnectionLostError(failure.reason, failure.text))
+            pending.fail(lost(failure.reason, failure.text))
         self.transport.close()
         self.ended.set(None)
 

@@ -154,9 +154,20 @@ impl Link {
     }
 
     pub(super) async fn receive(&self, answer: Answer<Response>) -> Result<Response, Fault> {
+        self.receive_if_read(answer)
+            .await
+            .unwrap_or(Err(Fault::Lost))
+    }
+
+    /// `None` if a stopping node has ended the session in good order, so that a call without an answer had no effect.
+    pub(super) async fn receive_if_read(
+        &self,
+        answer: Answer<Response>,
+    ) -> Option<Result<Response, Fault>> {
         match answer.outcome().await {
-            Ok(answered) => answered.map_err(|error| self.classify(error)),
-            Err(ended) => Err(self.lose(&ended)),
+            Ok(answered) => Some(answered.map_err(|error| self.classify(error))),
+            Err(ended) if ended.reason() == ReasonCode::Q_MGR_QUIESCING => None,
+            Err(ended) => Some(Err(self.lose(&ended))),
         }
     }
 

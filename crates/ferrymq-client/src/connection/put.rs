@@ -144,7 +144,10 @@ impl Connection {
         }
         let mut homeless: Vec<(usize, PutRequest, ClientError)> = Vec::new();
         for (index, put, doubt, answer) in sent {
-            let result = link.receive(answer).await;
+            let Some(result) = link.receive_if_read(answer).await else {
+                again.push((index, put));
+                continue;
+            };
             if !matches!(result, Err(Fault::Refused(_))) {
                 // Repeated now, they would come after this put.
                 for (index, _, error) in homeless.drain(..) {

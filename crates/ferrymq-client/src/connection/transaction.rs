@@ -414,13 +414,14 @@ impl Transaction {
             Err(Fault::Lost) => return Err(unit.backed_out()),
         };
         unit.ended = true;
-        match unit.link.receive(answer).await {
-            Ok(_) => return Ok(()),
-            Err(Fault::Refused(error)) => {
+        match unit.link.receive_if_read(answer).await {
+            Some(Ok(_)) => return Ok(()),
+            Some(Err(Fault::Refused(error))) => {
                 unit.ended = false;
                 return Err(error.into());
             }
-            Err(Fault::Lost) => {}
+            Some(Err(Fault::Lost)) => {}
+            None => return Err(unit.backed_out()),
         }
         match self
             .connection

@@ -118,8 +118,7 @@ impl MessagingService {
         }
         let halves = caller.into_session(options).await;
         let requests = stream::iter(first.map(Ok)).chain(rest).boxed();
-        let tasks = self.replication.host().tasks();
-        Ok(session::run(tasks, halves, requests, receive).boxed())
+        Ok(session::run(self.replication.host(), halves, requests, receive).boxed())
     }
 }
 

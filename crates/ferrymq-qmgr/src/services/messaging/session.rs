@@ -4,21 +4,24 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use ferrymq_engine::{Got, Reply};
 use ferrymq_proto::v1::{self, get_response, session_answer::Answer as Wire};
-use ferrymq_types::Timestamp;
+use ferrymq_transport::SHUTDOWN_GRACE;
+use ferrymq_types::{ReasonCode, Timestamp};
 use futures::stream::{self, BoxStream};
 use futures::{Stream, StreamExt as _};
 use prost::Message as _;
-use tokio_util::task::TaskTracker;
 use tonic::Status;
 
 use super::receive_limit::ReceiveLimit;
 use super::{calls, responses, routes, topics};
-use crate::application::{Answer, AnswerSource, CallSink, Caller, End};
+use crate::application::{Answer, AnswerSource, CallSink, Caller, End, Found};
 use crate::engine_thread::handle::unexpected;
+use crate::error::call_error_with;
+use crate::host::Host;
 use crate::services::attributes;
 
 /// Bytes of a frame that are enough: what is left goes into the next one.
@@ -30,25 +33,30 @@ const CHUNK_BYTES: usize = 256 * 1024;
 /// Roughly what an answer takes beside data, in bytes.
 const ANSWER_BYTES: usize = 128;
 
+/// The end of a stopping listener's grace period, in which a session only answers the calls that it has read.
+const LAST_ANSWERS: Duration = Duration::from_secs(1);
+
 type Frames = BoxStream<'static, Result<v1::SessionRequest, Status>>;
 
 /// Runs a session until its stream ends.
 pub(super) fn run(
-    tasks: &TaskTracker,
+    host: &Arc<Host>,
     (sink, answers): (CallSink, AnswerSource),
     requests: Frames,
     receive: ReceiveLimit,
 ) -> impl Stream<Item = Result<v1::SessionResponse, Status>> + Send + use<> {
     let read_error = Arc::new(OnceLock::new());
     let abandoned = sink.abandoned();
-    let reading = read(sink, requests, receive, read_error.clone());
-    tasks.spawn(abandoned.run_until_cancelled_owned(reading));
+    let reading = read(sink, requests, receive, read_error.clone(), host.clone());
+    host.tasks()
+        .spawn(abandoned.run_until_cancelled_owned(reading));
     let mut writer = Some(Writer {
         answers,
         frames: Framer {
             receive,
             frame: Frame::default(),
             chunks: VecDeque::new(),
+            read_error: read_error.clone(),
         },
         parts: VecDeque::new(),
     });
@@ -69,14 +77,22 @@ pub(super) fn run(
     })
 }
 
-/// Reads calls until the stream ends or breaks. `error` then says why it broke.
+/// Reads calls until the stream ends or breaks, or the node stops. `error` then says why.
+///
+/// After a stop it is 2161, which promises that no unanswered call has taken effect: the client need not wait for this node to ask.
 async fn read(
     mut sink: CallSink,
-    mut requests: Frames,
+    requests: Frames,
     receive: ReceiveLimit,
     error: Arc<OnceLock<Status>>,
+    host: Arc<Host>,
 ) {
     let serving = sink.caller().queue_manager_name().clone();
+    let stopped = async {
+        host.cancelled().await;
+        tokio::time::sleep(SHUTDOWN_GRACE.saturating_sub(LAST_ANSWERS)).await;
+    };
+    let mut requests = requests.take_until(Box::pin(stopped));
     while let Some(frame) = requests.next().await {
         let frame = match frame {
             Ok(frame) => frame,
@@ -102,7 +118,12 @@ async fn read(
             return;
         }
     }
-    sink.close();
+    if requests.take_result().is_some() {
+        let text = format!("the node of {serving} is stopping; connect again");
+        error.get_or_init(|| call_error_with(ReasonCode::Q_MGR_QUIESCING, text).to_status());
+    } else {
+        sink.close();
+    }
 }
 
 struct Writer {
@@ -153,12 +174,18 @@ impl Writer {
     }
 }
 
+fn is_no_message(answer: &Answer) -> bool {
+    matches!(answer, Answer::Found(Found::Nothing { .. }))
+        || matches!(answer, Answer::Failed(it) if it.reason == ReasonCode::NO_MSG_AVAILABLE)
+}
+
 /// Makes frames of answers.
 struct Framer {
     receive: ReceiveLimit,
     frame: Frame,
     /// Data that leaves in chunks, in turn.
     chunks: VecDeque<Chunks>,
+    read_error: Arc<OnceLock<Status>>,
 }
 
 impl Framer {
@@ -187,6 +214,8 @@ impl Framer {
     fn add(&mut self, caller: &Caller, call_id: u64, answer: Answer) {
         let done = |reason, backouts| Wire::Done(v1::DoneAnswer { reason, backouts });
         let (wire, bytes) = match answer {
+            // The end of the calls has cut this wait short. The client repeats it after its reconnect.
+            _ if self.read_error.get().is_some() && is_no_message(&answer) => return,
             Answer::BriefPut(id) => return self.frame.push_put(call_id, id.as_bytes()),
             Answer::Put(put) => (Wire::Put(responses::put(put)), ANSWER_BYTES),
             Answer::Found(found) => {
