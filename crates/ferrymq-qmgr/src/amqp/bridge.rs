@@ -137,7 +137,8 @@ impl Bridge {
     }
 
     pub(super) fn on_event(&mut self, peer: &mut Peer<'_>, event: Event) {
-        if let Some(session) = event.session() {
+        let session = event.session();
+        if let Some(session) = session {
             self.calls.enter_lane(session);
         }
         if self.is_qpid_jms {
@@ -145,7 +146,11 @@ impl Bridge {
             self.moves.note(&event);
         }
         let ends_transaction = matches!(event, Event::Discharged { .. } | Event::Abandoned(_));
+        let is_stale = session.is_some_and(|it| self.jms_sessions.is_stale(it));
         match event {
+            // Without an answer, the application waits in its `commit()`, which fails with the connection.
+            Event::Declared { .. } if is_stale => {}
+            Event::Discharged { transaction, .. } if is_stale => self.abandon(transaction),
             Event::AttachRequested(request) => self.attach(peer, *request),
             Event::Detached { link, ending } => self.detached(peer, link, &ending),
             Event::Received {
@@ -205,22 +210,24 @@ impl Bridge {
                 commit,
                 receipt,
             } => self.discharged(peer, transaction, commit, receipt),
-            Event::Abandoned(transaction) => {
-                if let Some(id) = self.units.remove(&transaction) {
-                    let cause = self.refusals.get(&id).map(|refusal| {
-                        let mut cause = Box::new(BackOutCause::backed_out());
-                        cause.text.clone_from(refusal);
-                        cause
-                    });
-                    self.calls
-                        .ask(Call::BackOut(id, cause), Pending::Rollback(id, None));
-                }
-            }
+            Event::Abandoned(transaction) => self.abandon(transaction),
             Event::CloseRequested(error) => self.close(error.is_some()),
             _ => {}
         }
         if ends_transaction {
             self.return_unjoined();
+        }
+    }
+
+    fn abandon(&mut self, transaction: TransactionId) {
+        if let Some(id) = self.units.remove(&transaction) {
+            let cause = self.refusals.get(&id).map(|refusal| {
+                let mut cause = Box::new(BackOutCause::backed_out());
+                cause.text.clone_from(refusal);
+                cause
+            });
+            self.calls
+                .ask(Call::BackOut(id, cause), Pending::Rollback(id, None));
         }
     }
 
@@ -398,7 +405,7 @@ impl Bridge {
     }
 
     pub(super) fn has_paused_consumers(&self) -> bool {
-        !self.paused.is_empty()
+        !self.paused.is_empty() || self.jms_sessions.has_stale()
     }
 
     pub(super) fn resume_consumers(&mut self) {

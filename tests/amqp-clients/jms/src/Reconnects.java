@@ -1,5 +1,6 @@
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
+import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -11,6 +12,7 @@ import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
 import java.net.URI;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.FutureTask;
@@ -167,6 +169,42 @@ class Reconnects extends Cases {
             worker.commit();
         }
         expectOnly(queue);
+    }
+
+    /** The client releases what it has prefetched, and keeps it in its buffer too. A prefetch of 1 leaves no credit that shows this. */
+    @ParameterizedTest(name = "prefetch {0}")
+    @ValueSource(ints = {1, 2, 1000})
+    void regressionAFailedCommitAcrossAReconnectCommitsNothingTwice(int prefetch) throws Exception {
+        Queue copies = define(name + ".COPIES", "");
+        send(session, queue, "a", "b", "c");
+        try (ServerSocket relay = listen(); Connection broken = connectThrough(relay, prefetch)) {
+            Session worker = broken.createSession(Session.SESSION_TRANSACTED);
+            MessageConsumer consumer = worker.createConsumer(queue);
+            MessageProducer producer = worker.createProducer(copies);
+            receive(consumer);
+            await(deliveries, Math.min(prefetch + 1, 3));
+            reconnect();
+            receive(consumer);
+            await(deliveries, 1);
+            assertThrows(TransactionRolledBackException.class, worker::commit);
+            List<String> committed = new ArrayList<>();
+            List<Exception> failures = new ArrayList<>();
+            while (committed.size() < 3) {
+                String text = receive(consumer).getBody(String.class);
+                producer.send(worker.createTextMessage(text));
+                try {
+                    worker.commit();
+                    committed.add(text);
+                } catch (TransactionRolledBackException failure) {
+                    failures.add(failure);
+                    assertTrue(failures.size() < 5, failures::toString);
+                }
+            }
+            assertEquals(List.of("a", "b", "c"), committed);
+            expectOnly(consumer);
+        }
+        expectOnly(queue);
+        expectOnly(copies, "a", "b", "c");
     }
 
     @ParameterizedTest(name = "prefetch {0}")

@@ -191,6 +191,10 @@ impl Consumer {
         })
     }
 
+    pub(super) const fn is_stale_at_declare(&self) -> bool {
+        self.buffer.is_stale_at_declare(self.credit)
+    }
+
     pub(super) fn note_declare(&mut self) {
         let had_transaction = self.unsettled.is_transacted();
         self.unsettled.set_transacted();

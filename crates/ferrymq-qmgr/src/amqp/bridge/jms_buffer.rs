@@ -10,6 +10,9 @@
 //! With `jms.localMessageExpiry=false` the application receives a probe, and no frame reveals that option. A probe is therefore a
 //! message of the queue, until the consumer has skipped one.
 //!
+//! A `commit()` of work from before a reconnect is sent as a rollback. The stock client then releases its buffer and keeps it too.
+//! Such a buffer is *stale*: its messages reach the application, and their acknowledgements do not reach the node.
+//!
 //! A `receive` that finds the buffer empty drains the link, takes what has arrived by then, and returns.
 
 use std::time::Duration;
@@ -90,6 +93,8 @@ pub(super) struct JmsBuffer {
     is_batching: bool,
     /// It has received a message in the open transaction.
     has_joined: bool,
+    /// That transaction was rolled back, and no credit has arrived since.
+    is_rolled_back: bool,
     /// Its latest grant of credit was a drain.
     is_drained: bool,
     predecessor: Option<Predecessor>,
@@ -127,6 +132,7 @@ impl JmsBuffer {
         self.size = self.size.max(credit);
         if credit > 0 {
             self.is_drained = drains;
+            self.is_rolled_back = false;
         }
     }
 
@@ -153,6 +159,20 @@ impl JmsBuffer {
         if self.trust == Trust::MayBeRestored {
             self.trust = Trust::Reliable;
         }
+    }
+
+    pub(super) const fn note_rollback(&mut self) {
+        self.is_rolled_back = self.has_joined;
+    }
+
+    /// Whether credit that is left at the next declare shows a stale buffer. A `rollback()` would have drained it.
+    pub(super) const fn is_stale_at_declare(&self, credit: u32) -> bool {
+        self.is_rolled_back && credit > 0
+    }
+
+    /// A full buffer has no credit left. It shows as stale with its first message, for which the client grants credit a second time.
+    pub(super) const fn is_stale_at_grant(&self, credit: u32) -> bool {
+        self.is_rolled_back && credit > self.size
     }
 
     /// Its session begins a transaction. A `rollback()` has first used up the credit. A session that was restored in the middle of

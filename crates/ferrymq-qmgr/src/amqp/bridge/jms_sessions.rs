@@ -12,6 +12,8 @@ use crate::amqp::{tell, try_again};
 
 const BLOCKED: &str = "a rollback after a reconnect dropped a consumer's whole prefetch, so it asks for no more messages; connect again";
 
+const STALE: &str = "a commit that failed after a reconnect left returned messages in a consumer's prefetch; connect again";
+
 const NEEDS_EXPIRY: &str = "If the URL has jms.localMessageExpiry=false, remove that option or use a transacted session: ORDERKEY needs the client to skip expired probes";
 
 #[derive(Debug, Default)]
@@ -22,11 +24,21 @@ pub(super) struct JmsSessions {
     is_in_use: bool,
     /// The client does not check expiry, and has given a probe to the application.
     shows_probes: bool,
+    /// Sessions with a stale buffer. Only a reconnect empties it, and until then they must commit nothing.
+    stale: BTreeSet<u16>,
 }
 
 impl JmsSessions {
     pub(super) const fn hides_probes(&self) -> bool {
         !self.shows_probes
+    }
+
+    pub(super) fn has_stale(&self) -> bool {
+        !self.stale.is_empty()
+    }
+
+    pub(super) fn is_stale(&self, session: u16) -> bool {
+        self.stale.contains(&session)
     }
 }
 
@@ -64,15 +76,21 @@ impl Bridge {
     }
 
     pub(super) fn follow_jms_session(&mut self, event: &Event) {
-        let is_declare = match event {
-            Event::Declared { .. } => true,
-            Event::Discharged { commit: true, .. } => false,
-            Event::CreditChanged { .. } | Event::Received { .. } => {
-                self.jms_sessions.is_in_use = true;
+        self.jms_sessions.is_in_use |=
+            matches!(event, Event::CreditChanged { .. } | Event::Received { .. });
+        let commits = match event {
+            Event::Declared { .. } => None,
+            Event::Discharged { commit, .. } => Some(*commit),
+            Event::CreditChanged { link, credit, .. } => {
+                let consumer = self.links.get_mut(link).and_then(|it| it.consumer());
+                if consumer.is_some_and(|it| it.buffer().is_stale_at_grant(*credit)) {
+                    self.note_stale(link.session());
+                }
                 return;
             }
             _ => return,
         };
+        let mut stale = None;
         let consumers = event
             .session()
             .and_then(|it| self.jms_sessions.consumers.get(&it));
@@ -81,14 +99,26 @@ impl Bridge {
                 continue;
             };
             let before = consumer.buffer().unsettled_max();
-            if is_declare {
-                consumer.note_declare();
-            } else {
-                consumer.buffer().note_commit();
+            match commits {
+                Some(true) => consumer.buffer().note_commit(),
+                Some(false) => consumer.buffer().note_rollback(),
+                None if consumer.is_stale_at_declare() => stale = Some(link.session()),
+                None => consumer.note_declare(),
             }
             if consumer.buffer().unsettled_max() != before {
                 self.due.insert(*link);
             }
+        }
+        if let Some(session) = stale {
+            self.note_stale(session);
+        }
+    }
+
+    /// The Java library empties its buffers itself.
+    fn note_stale(&mut self, session: u16) {
+        if self.library.is_none() {
+            self.jms_sessions.stale.insert(session);
+            self.depart(Some(try_again(STALE)));
         }
     }
 

@@ -31,10 +31,11 @@ pub(super) struct WindDown {
     departure: Option<Box<Departure>>,
 }
 
-/// The connection closes once all is acknowledged. Only the idle timeout of its consumers limits that wait.
+/// The connection closes once all is acknowledged. Only the idle timeout of its consumers limits that wait,
+/// unless an application waits for it because its buffer is stale.
 #[derive(Debug)]
 struct Departure {
-    /// Set if a consumer must follow its source to another member; otherwise the connection was dismissed.
+    /// Set if a consumer needs a new connection, as to follow its source to another member; otherwise the connection was dismissed.
     farewell: Option<Error>,
     warns_at: Option<Instant>,
 }
@@ -67,7 +68,7 @@ impl Bridge {
         self.depart(None);
     }
 
-    fn depart(&mut self, farewell: Option<Error>) {
+    pub(super) fn depart(&mut self, farewell: Option<Error>) {
         let warns_at = Some(Instant::now() + ACKNOWLEDGEMENT_WAIT);
         (self.wind_down.departure)
             .get_or_insert_with(|| Box::new(Departure { farewell, warns_at }));
@@ -92,7 +93,13 @@ impl Bridge {
         let replies = self.withhold(Feed::Replies, is_active && work == 0);
         // Replies that still flow must not look like progress.
         let left = if work > 0 { work } else { replies };
-        if let Some(departure) = self.wind_down.departure.take_if(|_| left == 0) {
+        // A transaction that the close breaks could leave the next stale buffer, and so on for ever.
+        let has_stale = self.jms_sessions.has_stale();
+        let is_due = |it: &mut Box<Departure>| {
+            let is_late = it.warns_at.is_none_or(|at| at <= Instant::now());
+            (left == 0 && (!has_stale || self.units.is_empty())) || (has_stale && is_late)
+        };
+        if let Some(departure) = self.wind_down.departure.take_if(is_due) {
             let farewell = departure
                 .farewell
                 .or_else(|| self.visit().and_then(Visit::leave));
@@ -123,11 +130,12 @@ impl Bridge {
                 continue;
             };
             // A move rolls a transaction back, which tells its application that the messages return.
-            let may_repeat = !(self.is_qpid_jms && consumer.unsettled().is_transacted());
+            let may_repeat = !(self.is_qpid_jms && consumer.unsettled().is_transacted())
+                || self.jms_sessions.has_stale();
             if consumer.withhold(withholds && may_repeat) {
                 self.due.insert(*id);
             }
-            if may_repeat {
+            if may_repeat && !self.jms_sessions.is_stale(id.session()) {
                 left += consumer.outstanding();
             }
         }

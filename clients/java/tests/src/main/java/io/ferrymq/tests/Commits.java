@@ -122,7 +122,7 @@ class Commits {
     }
 
     /** Receives before and after a reconnect, fails to commit, and then commits each message of the queue. Returns them, sorted. */
-    static List<String> consumedAfterBrokenTransaction(Relay relay, Connection connection, Queue queue) throws Exception {
+    private static List<String> consumedAfterBrokenTransaction(Relay relay, Connection connection, Queue queue) throws Exception {
         Site.put(queue, "a", "b", "c");
         Session session = connection.createSession(Session.SESSION_TRANSACTED);
         MessageConsumer consumer = session.createConsumer(queue);

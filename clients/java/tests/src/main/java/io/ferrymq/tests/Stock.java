@@ -55,11 +55,6 @@ class Stock {
     }
 
     @Test
-    void aTransactionThatAReconnectHasBrokenRepeatsThePrefetchedMessages() throws Exception {
-        assertEquals(List.of("a", "b", "b", "c", "c"), Commits.consumedAfterBrokenTransaction(relay, connection, Site.queue("")));
-    }
-
-    @Test
     void recoverPassesTheThreshold() throws Exception {
         Site.put(queue, "poison");
         Session session = connection.createSession(Session.CLIENT_ACKNOWLEDGE);
