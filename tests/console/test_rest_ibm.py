@@ -68,7 +68,7 @@ def test_a_message_keeps_its_headers(rest: Http, cluster: Cluster) -> None:
         "ibm-mq-md-replyTo": "REPLIES@QM1",
         "ibm-mq-usr": 'count;5;integer,note;"a,b;\\"c";string',
     }
-    assert "non-persistent" in rest.post(url, "other", headers=TEXT).headers["warning"]
+    assert rest.post(url, "other", headers=TEXT).status_code == 201
     put = rest.post(url, "grüße".encode(), headers=TEXT | headers)
     assert put.status_code == 201
     message_id = put.headers["ibm-mq-md-messageId"]
@@ -79,6 +79,13 @@ def test_a_message_keeps_its_headers(rest: Http, cluster: Cluster) -> None:
     assert got.text == "grüße"
     assert {name: got.headers[name] for name in headers} == headers
     assert rest.delete(url, params={"messageId": message_id, "wait": 10}).status_code == 204
+
+
+def test_a_put_without_a_persistence_follows_defpsist(rest: Http, cluster: Cluster) -> None:
+    url, header = resource(cluster.queue("QM2")), "ibm-mq-md-persistence"
+    for stated, stored in [({}, "persistent"), ({header: "nonPersistent"}, "nonPersistent")]:
+        assert rest.post(url, "x", headers=TEXT | stated).status_code == 201
+        assert rest.delete(url).headers[header] == stored
 
 
 def test_bad_requests_lose_no_message(rest: Http, cluster: Cluster) -> None:

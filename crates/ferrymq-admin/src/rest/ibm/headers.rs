@@ -12,7 +12,7 @@ use crate::guard::header;
 use crate::rest::{expiry_tenths, trace};
 
 pub(super) const MESSAGE_ID: &str = "ibm-mq-md-messageid";
-pub(super) const PERSISTENCE: &str = "ibm-mq-md-persistence";
+const PERSISTENCE: &str = "ibm-mq-md-persistence";
 const CORRELATION_ID: &str = "ibm-mq-md-correlationid";
 const EXPIRY: &str = "ibm-mq-md-expiry";
 const PRIORITY: &str = "ibm-mq-md-priority";
@@ -73,7 +73,8 @@ pub(super) fn read(headers: &HeaderMap, version: Version) -> Result<v1::MessageD
     let word = |name| header(headers, name).map(str::to_ascii_lowercase);
     let mut descriptor = v1::MessageDescriptor::default();
     descriptor.set_persistence(match word(PERSISTENCE).as_deref() {
-        None | Some("nonpersistent") => v1::Persistence::NonPersistent,
+        None => v1::Persistence::Unspecified,
+        Some("nonpersistent") => v1::Persistence::NonPersistent,
         Some("persistent") => v1::Persistence::Persistent,
         Some(_) => return Err(invalid(PERSISTENCE, "persistent or nonPersistent")),
     });

@@ -121,13 +121,8 @@ async fn send(
     to.message = Some(v1::Message { descriptor, data });
     let mut client = messaging(&*caller.user, &to.queue_manager).await?;
     let put = call(client.put(to)).await?;
-    let warning = (!request.contains_key(headers::PERSISTENCE)).then_some([(
-        WARNING,
-        "299 - \"sent non-persistent; set ibm-mq-md-persistence\"",
-    )]);
     Ok((
         StatusCode::CREATED,
-        warning,
         [(headers::MESSAGE_ID, version.format_id(&put.message_id))],
     )
         .into_response())
