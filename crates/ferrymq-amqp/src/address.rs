@@ -1,5 +1,7 @@
 //! What the address of a link or of a message names.
 
+use ferrymq_types::amqp::TEMPORARY_TOPIC_PREFIX;
+
 /// The kinds of destination that JMS has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
@@ -54,11 +56,17 @@ pub struct Address {
 impl Address {
     /// Reads `NAME`, `topic://NAME`, `queue://NAME`, `queue:///NAME` or `queue://QMGR/NAME`.
     ///
-    /// A prefix overrides `kind`. With neither, it is a queue. IBM MQ's queue option `targetClient` is dropped, because no message is
-    /// stored with an MQRFH2.
+    /// A prefix overrides `kind`. With neither, it is a queue. The name of a temporary topic overrides both.
+    /// IBM MQ's option `targetClient` is dropped, because no message is stored with an MQRFH2.
     #[must_use]
     pub fn parse(text: &str, kind: Option<NodeKind>) -> Self {
-        let (kind, queue_manager, name) = if let Some(name) = text.strip_prefix("topic://") {
+        let mut prefixes = ["topic://", "queue:///", "queue://"].into_iter();
+        let bare = prefixes
+            .find_map(|it| text.strip_prefix(it))
+            .unwrap_or(text);
+        let (kind, queue_manager, name) = if bare.starts_with(TEMPORARY_TOPIC_PREFIX) {
+            (NodeKind::TemporaryTopic, "", bare)
+        } else if let Some(name) = text.strip_prefix("topic://") {
             let kind = kind.filter(|kind| kind.is_topic());
             (kind.unwrap_or(NodeKind::Topic), "", name)
         } else if let Some(path) = text.strip_prefix("queue://") {
@@ -70,7 +78,6 @@ impl Address {
         };
         let name = (name.strip_suffix(['0', '1']))
             .and_then(|it| it.strip_suffix("?targetClient="))
-            .filter(|_| !kind.is_topic())
             .unwrap_or(name);
         Self {
             kind,

@@ -15,14 +15,9 @@ const DESCRIPTION_LENGTH_MAX: usize = 400;
 /// Bytes of the `info` that holds a delivery tag, without the tag.
 const TAG_INFO_LENGTH: usize = 24;
 
-/// Refusals that concern one message or one moment, so that the producer's next message may be accepted.
-const PASSING: [ReasonCode; 15] = [
-    ReasonCode::DATA_LENGTH_ERROR,
+/// Refusals that concern one moment, so that the same message may be accepted later. CONFORMANCE.md and docs/jms.md list them.
+const PASSING: [ReasonCode; 10] = [
     ReasonCode::LIMIT_EXCEEDED,
-    ReasonCode::MSG_TOO_BIG_FOR_CHANNEL,
-    ReasonCode::MSG_TOO_BIG_FOR_Q,
-    ReasonCode::MSG_TOO_BIG_FOR_Q_MGR,
-    ReasonCode::PROPERTIES_TOO_BIG,
     ReasonCode::PUBLICATION_FAILURE,
     ReasonCode::PUT_INHIBITED,
     ReasonCode::CLUSTER_PUT_INHIBITED,
@@ -34,6 +29,7 @@ const PASSING: [ReasonCode; 15] = [
     ReasonCode::SYNCPOINT_LIMIT_REACHED,
 ];
 
+pub(crate) const FORCED: &str = "amqp:connection:forced";
 pub(crate) const ROLLBACK: &str = "amqp:transaction:rollback";
 
 /// An error that is sent to the peer, or came from it.
@@ -70,7 +66,8 @@ impl Error {
             | ReasonCode::HANDLE_NOT_AVAILABLE
             | ReasonCode::SYNCPOINT_LIMIT_REACHED
             | ReasonCode::PROPERTIES_TOO_BIG => "amqp:resource-limit-exceeded",
-            ReasonCode::MSG_TOO_BIG_FOR_Q
+            ReasonCode::DATA_LENGTH_ERROR
+            | ReasonCode::MSG_TOO_BIG_FOR_Q
             | ReasonCode::MSG_TOO_BIG_FOR_Q_MGR
             | ReasonCode::MSG_TOO_BIG_FOR_CHANNEL => "amqp:link:message-size-exceeded",
             ReasonCode::OBJECT_IN_USE | ReasonCode::SUBSCRIPTION_IN_USE => "amqp:resource-locked",
@@ -80,7 +77,7 @@ impl Error {
             }
             ReasonCode::FORMAT_ERROR => "amqp:decode-error",
             ReasonCode::BACKED_OUT => ROLLBACK,
-            ReasonCode::Q_MGR_QUIESCING | ReasonCode::Q_MGR_STOPPING => "amqp:connection:forced",
+            ReasonCode::Q_MGR_QUIESCING | ReasonCode::Q_MGR_STOPPING => FORCED,
             _ => "amqp:precondition-failed",
         };
         let (number, name) = (reason.get(), reason.name().unwrap_or("unknown reason"));
@@ -93,9 +90,15 @@ impl Error {
     /// Closes a connection and tells the peer where to connect instead.
     #[must_use]
     pub fn redirect(to: &Endpoint, description: impl Into<String>) -> Self {
+        Self::new("amqp:connection:redirect", description).with_endpoint(to)
+    }
+
+    /// Names another listener in the fields of a redirect.
+    #[must_use]
+    pub fn with_endpoint(self, to: &Endpoint) -> Self {
         Self {
             info: Some(Box::new(to.fields().collect())),
-            ..Self::new("amqp:connection:redirect", description)
+            ..self
         }
     }
 

@@ -12,6 +12,9 @@ use crate::terminus::{SHARED_SUBSCRIPTIONS, has};
 
 const SOLE_CONNECTION: &str = "sole-connection-for-container";
 
+/// The `channel-max` of Proton C, unless its application lowers it.
+pub(crate) const PROTON_CHANNEL_MAX: u16 = 32767;
+
 /// What every connection offers. The owner provides them.
 const CAPABILITIES: [&str; 4] = [
     SOLE_CONNECTION,

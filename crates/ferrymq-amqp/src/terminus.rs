@@ -2,8 +2,8 @@
 
 use fe2o3_amqp_types::definitions::{self, SenderSettleMode};
 use fe2o3_amqp_types::messaging::{
-    DistributionMode, FilterSet, Source, Target, TargetArchetype, TerminusDurability,
-    TerminusExpiryPolicy,
+    DistributionMode, FilterSet, NodeProperties, Source, Target, TargetArchetype,
+    TerminusDurability, TerminusExpiryPolicy,
 };
 use fe2o3_amqp_types::performatives::Attach;
 use serde_amqp::Value;
@@ -16,6 +16,14 @@ use crate::{Address, Error, LinkId, NodeKind};
 pub(crate) const SHARED_SUBSCRIPTIONS: &str = "SHARED-SUBS";
 const SHARED: &str = "shared";
 const GLOBAL: &str = "global";
+
+/// The descriptors of the lifetime policies (3.5.10 to 3.5.13).
+const LIFETIME_POLICIES: [(u64, &str); 4] = [
+    (0x2b, "amqp:delete-on-close:list"),
+    (0x2c, "amqp:delete-on-no-links:list"),
+    (0x2d, "amqp:delete-on-no-messages:list"),
+    (0x2e, "amqp:delete-on-no-links-or-messages:list"),
+];
 
 /// A filter of the Apache registry. Clients choose the key freely; `key` is the one that Qpid JMS uses.
 struct Filter {
@@ -46,11 +54,7 @@ impl Filter {
             let Value::Described(described) = value else {
                 return None;
             };
-            let is_this = match &described.descriptor {
-                Descriptor::Code(code) => *code == self.code,
-                Descriptor::Name(name) => name.as_str() == self.name,
-            };
-            is_this.then_some((key, &**described))
+            is_described_as(described, (self.code, self.name)).then_some((key, &**described))
         })
     }
 
@@ -144,6 +148,7 @@ impl AttachRequest {
         }
         let (role, terminus) = match (&attach.role, &attach.source, attach.target.as_deref()) {
             (definitions::Role::Sender, _, Some(TargetArchetype::Target(target))) => {
+                check_node_properties(target.dynamic_node_properties.as_ref())?;
                 let terminus = Terminus {
                     address: target.address.clone().filter(|it| !it.is_empty()),
                     is_dynamic: target.dynamic,
@@ -190,6 +195,7 @@ impl Terminus {
     }
 
     fn from_source(source: &Source) -> Result<Self, Error> {
+        check_node_properties(source.dynamic_node_properties.as_ref())?;
         let filters = source.filter.as_ref();
         let selector = match SELECTOR.find(filters).map(|(_, filter)| &filter.value) {
             Some(Value::String(text)) => Some(text.clone()).filter(|it| !it.trim().is_empty()),
@@ -272,6 +278,34 @@ impl Terminus {
         let symbols: Vec<Symbol> = names.into_iter().flatten().map(Symbol::from).collect();
         (!symbols.is_empty()).then_some(Array(symbols))
     }
+}
+
+fn is_described_as(value: &Described<Value>, (code, name): (u64, &str)) -> bool {
+    match &value.descriptor {
+        Descriptor::Code(own) => *own == code,
+        Descriptor::Name(own) => own.as_str() == name,
+    }
+}
+
+/// Checks the types of the properties that the standard defines (3.5.9).
+fn check_node_properties(properties: Option<&NodeProperties>) -> Result<(), Error> {
+    let get = |name| properties?.get(name).filter(|it| **it != Value::Null);
+    let is_policy = |value: &Value| {
+        matches!(value, Value::Described(it) if matches!(it.value, Value::List(_))
+            && LIFETIME_POLICIES.into_iter().any(|policy| is_described_as(it, policy)))
+    };
+    let is_symbol = |value: &Value| matches!(value, Value::Symbol(_));
+    let are_symbols = |value: &Value| {
+        is_symbol(value) || matches!(value, Value::Array(all) if all.iter().all(is_symbol))
+    };
+    let text = if !get("lifetime-policy").is_none_or(is_policy) {
+        "lifetime-policy is not a lifetime policy; send delete-on-close, or omit it"
+    } else if !get("supported-dist-modes").is_none_or(are_symbols) {
+        "supported-dist-modes is not a symbol or an array of symbols"
+    } else {
+        return Ok(());
+    };
+    Err(Error::new("amqp:invalid-field", text))
 }
 
 /// Bytes of the selector of a link.

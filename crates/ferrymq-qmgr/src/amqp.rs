@@ -220,7 +220,7 @@ impl Server {
             failover.clear();
             caller.allow_overflow();
         }
-        // Other clients do not restore their links after a redirect.
+        // Other clients follow no redirect.
         let mut visit = visit.filter(|_| request.is_qpid_jms());
         let _entrance = caller.homes().handle().sessions().enter().await;
         let home = Box::pin(client_ids::acquire_home(&caller, request, visit.as_ref())).await;

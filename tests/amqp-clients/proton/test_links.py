@@ -62,6 +62,16 @@ def test_a_topic_is_named_by_its_prefix(connection: BlockingConnection, queue: s
     assert Inbox(connection, queue).drain() == []
 
 
+def test_a_publication_with_options_arrives_or_is_refused(
+    connection: BlockingConnection, queue: str
+) -> None:
+    subscriber = Inbox(connection, f"topic://{queue}")
+    connection.create_sender(f"topic://{queue}?targetClient=1").send(Message("a"))
+    assert subscriber.drain() == ["a"]
+    with pytest.raises(LinkDetached, match="destination options are not supported"):
+        connection.create_sender(f"topic://{queue}?persistence=2")
+
+
 def test_refusals_have_a_condition_and_a_reason_code(
     connection: BlockingConnection, queue: str
 ) -> None:
@@ -91,13 +101,39 @@ def test_receivers_and_browsers_wait_while_gets_are_disabled(
 def test_a_presettled_sender_goes_on_after_a_refusal(
     connection: BlockingConnection, queue: str
 ) -> None:
+    mqsc(f"ALTER QLOCAL({queue}) MAXDEPTH(0)")
+    sender = connection.create_sender(None, options=AtMostOnce())
+    inbox = Inbox(connection, f"{queue}.BACKOUT")
+    sender.send(Message("refused", address=queue))
+    for body in "ab":
+        sender.send(Message(body, address=f"{queue}.BACKOUT"))
+        assert inbox.next()[1].body == body
+
+
+@pytest.mark.parametrize("length", [2000, 4_400_000, 6_000_000])
+def test_a_presettled_sender_hears_that_its_message_is_too_long(
+    connection: BlockingConnection, queue: str, length: int
+) -> None:
     mqsc(f"ALTER QLOCAL({queue}) MAXMSGL(1000)")
     sender = connection.create_sender(queue, options=AtMostOnce())
+    sender.link.send(Message("x" * length))
+    with pytest.raises(LinkDetached, match="amqp:link:message-size-exceeded"):
+        connection.wait(lambda: False)
+
+
+@pytest.mark.parametrize("default", ["YES", "NO"])
+def test_a_message_without_durable_follows_defpsist(
+    connection: BlockingConnection, queue: str, default: str
+) -> None:
+    mqsc(
+        f"ALTER QLOCAL({queue}) DEFPSIST({default})",
+        f"DEFINE TOPIC({queue}) TOPICSTR('{queue}') DEFPSIST({default})",
+        f"DEFINE SUB({queue}) TOPICSTR('{queue}') DEST({queue})",
+    )
     inbox = Inbox(connection, queue)
-    sender.send(Message("x" * 2000))
-    for body in "ab":
-        sender.send(Message(body))
-        assert inbox.next()[1].body == body
+    for address in [queue, f"topic://{queue}"]:
+        connection.create_sender(address).send(Message("a"))
+        assert inbox.next()[1].durable == (default == "YES")
 
 
 def test_the_selectors_of_a_connection_share_a_limit(

@@ -32,7 +32,7 @@ fn open(rhea: &StockClient, group: &Group, number: usize) -> Result<Value, Strin
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_standby_redirects_to_the_active_listener_and_lists_no_derived_address() {
+async fn a_standby_names_the_active_listener_and_lists_no_derived_address() {
     let Some(rhea) = StockClient::find(Library::Rhea) else {
         return;
     };
@@ -41,7 +41,7 @@ async fn a_standby_redirects_to_the_active_listener_and_lists_no_derived_address
     let refusal = open(&rhea, &group, group.others(active)[0]).unwrap_err();
     let address = group.nodes.amqp_address(active);
     for part in [
-        "amqp:connection:redirect: 2543",
+        "amqp:connection:forced: 2543",
         &format!(r#""network-host":"{}""#, address.ip()),
         &format!(r#""port":{}"#, address.port()),
         r#""hostname":"QM1""#,

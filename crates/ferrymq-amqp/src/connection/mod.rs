@@ -13,6 +13,7 @@ use ferrymq_types::{ReasonCode, Timestamp};
 
 use self::sessions::Sessions;
 use self::timers::Timers;
+use crate::error::FORCED;
 use crate::sasl::Exchange;
 use crate::session::Shared;
 use crate::terminus::selector_length;
@@ -60,6 +61,8 @@ pub struct Connection {
     sasl: Exchange,
     timers: Timers,
     sessions: Sessions,
+    /// The peer seems to be built on Proton C, which names no product.
+    is_proton: bool,
     shared: Shared,
     /// For our `open`.
     properties: Vec<(&'static str, String)>,
@@ -77,6 +80,7 @@ impl Connection {
             timers: Timers::new(&limits, now),
             sessions: Sessions::default(),
             properties: Vec::new(),
+            is_proton: false,
             shared: Shared {
                 limits,
                 writer: Writer::new(),
@@ -451,6 +455,7 @@ impl Connection {
         }
         let frame_size_max = open.max_frame_size.0.min(limits.frame_size_max);
         self.shared.writer.set_frame_size_max(frame_size_max);
+        self.is_proton = open.channel_max.0 == open::PROTON_CHANNEL_MAX;
         let request = Box::new(OpenRequest::from_wire(open));
         self.shared.is_qpid_jms = request.is_qpid_jms();
         self.ask(Phase::OwnerOpen, Event::OpenRequested(request));
@@ -512,6 +517,7 @@ impl Connection {
                 .detach_new_coordinators(cause, &mut self.shared);
         }
         let writer = &mut self.shared.writer;
+        let asks_to_retry = error.as_ref().is_some_and(|it| it.condition() == FORCED);
         let close = Close {
             error: error.map(Error::into_wire),
         };
@@ -521,6 +527,8 @@ impl Connection {
             Phase::SecondHeader => writer.header(Layer::Amqp),
             Phase::SaslFrame => {}
             Phase::Verdict(Layer::Sasl) => Verdict::Unavailable.write(writer),
+            // After any `open`, Proton for Python returns to its first address without a pause, and would never reach the next.
+            Phase::OwnerOpen if self.is_proton && asks_to_retry => writer.frame(0, &close),
             Phase::Verdict(Layer::Amqp) | Phase::PeerOpen | Phase::OwnerOpen => {
                 writer.frame(0, &open::refusal(&self.shared.limits));
                 writer.frame(0, &close);

@@ -37,6 +37,8 @@ const JMS_DOMAINS: [&str; 6] = [
 pub struct Put {
     /// The descriptor with the properties. The context is left to the queue manager, as is `MsgId` if the message has no id.
     pub descriptor: MessageDescriptor,
+    /// `None` if the message states none, so that the destination's `DEFPSIST` applies in place of the descriptor's value.
+    pub persistence: Option<Persistence>,
     /// The data; a part of the payload, not a copy.
     pub data: Bytes,
     /// The destination that the message names, for a producer without an address.
@@ -71,14 +73,17 @@ pub fn to_native(payload: &Bytes, now: Timestamp) -> Result<Put, Error> {
     let (format, data, is_binary_value) = body(&parts);
     let priority = head[header::PRIORITY].and_then(Item::number);
     let priority = u8::try_from(priority.unwrap_or(PRIORITY_DEFAULT)).ok();
-    let is_durable = head[header::DURABLE].and_then(Item::scalar) == Some(Scalar::Boolean(true));
+    let persistence = match head[header::DURABLE].and_then(Item::scalar) {
+        Some(Scalar::Boolean(true)) => Some(Persistence::Persistent),
+        Some(Scalar::Boolean(false)) => Some(Persistence::NonPersistent),
+        // JMS always has a delivery mode, and Qpid JMS sends `NON_PERSISTENT` by leaving out the header.
+        _ => parts
+            .annotation(JMS_TYPE)
+            .map(|_| Persistence::NonPersistent),
+    };
     let mut descriptor = MessageDescriptor {
         format: format.to_owned(),
-        persistence: if is_durable {
-            Persistence::Persistent
-        } else {
-            Persistence::NonPersistent
-        },
+        persistence: persistence.unwrap_or(Persistence::NonPersistent),
         priority: priority.and_then(Priority::new).unwrap_or(Priority::MAX),
         // The time to live comes first, because it does not depend on the producer's clock.
         expires_at: positive(head[header::TTL])
@@ -101,6 +106,7 @@ pub fn to_native(payload: &Bytes, now: Timestamp) -> Result<Put, Error> {
     }
     let mut put = Put {
         descriptor,
+        persistence,
         data: payload.slice_ref(data),
         to: address(field::TO, JMS_DESTINATION),
         deliver_at: None,

@@ -5,7 +5,7 @@
 //! | A string value | UTF-8 data of format `MQSTR` |
 //! | One data section, or a binary value | The bytes, without a format |
 //! | Any other body | The encoded sections, of format [`FORMAT_AMQP`] |
-//! | `durable`, `priority`, `ttl` or else `absolute-expiry-time` | Persistence, priority (4 by default, at most 9), expiry |
+//! | `durable`, `priority`, `ttl` or else `absolute-expiry-time` | Persistence (`DEFPSIST` by default), priority (4 by default, at most 9), expiry |
 //! | `message-id`, `correlation-id` | `jms.Mid`, `jms.Cid`; also `MsgId` and `CorrelId`, padded to 24 bytes or hashed |
 //! | `reply-to` | `jms.Rto`; also `ReplyToQ` and `ReplyToQMgr` if it names a queue |
 //! | `subject`, `creation-time`, `group-id`, `group-sequence` | `mcd.Type`, `jms.Tms`, `jms.Gid`, `jms.Seq` |

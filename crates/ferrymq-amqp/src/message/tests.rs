@@ -166,6 +166,31 @@ fn a_jms_text_message_is_natural_to_a_native_application() {
 }
 
 #[test]
+fn regression_only_durable_or_a_jms_type_states_the_persistence() {
+    use Persistence::{NonPersistent, Persistent};
+    let header = |fields: &[Value]| (Section::Header, Value::List(fields.into()));
+    let jms_type = [(Value::Symbol(JMS_TYPE.into()), Value::Byte(5))];
+    let jms = (
+        Section::MessageAnnotations,
+        Value::Map(jms_type.into_iter().collect()),
+    );
+    for (mut sections, stated) in [
+        (vec![], None),
+        (vec![header(&[])], None),
+        (vec![header(&[NULL, Value::Ubyte(7)])], None),
+        (vec![header(&[false.into()])], Some(NonPersistent)),
+        (vec![header(&[true.into()])], Some(Persistent)),
+        (vec![jms.clone()], Some(NonPersistent)),
+        (vec![header(&[]), jms.clone()], Some(NonPersistent)),
+        (vec![header(&[true.into()]), jms], Some(Persistent)),
+    ] {
+        sections.push((Section::Value, "a".into()));
+        let put = to_native(&encoded(&sections), NOW).unwrap();
+        assert_eq!(put.persistence, stated, "{sections:?}");
+    }
+}
+
+#[test]
 fn the_stored_form_does_not_change() {
     let stored = store(&vec![
         (Section::Header, Value::List(vec![true.into()])),

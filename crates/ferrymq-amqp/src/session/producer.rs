@@ -1,6 +1,7 @@
 //! A link on which the peer sends: its credit, and the message that is arriving (2.6.7, 2.6.14).
 
 use bytes::Bytes;
+use fe2o3_amqp_types::definitions::DeliveryTag;
 use fe2o3_amqp_types::performatives::{Attach, Transfer};
 
 use ferrymq_types::ReasonCode;
@@ -28,6 +29,9 @@ pub(super) struct Arrival {
     /// Why it will be rejected. Its bytes are discarded.
     pub(super) refusal: Option<Error>,
     is_resumed: bool,
+    format: u32,
+    /// Kept only while frames are missing.
+    first_tag: Option<DeliveryTag>,
     bytes: Vec<u8>,
 }
 
@@ -35,6 +39,30 @@ impl Arrival {
     fn refuse(&mut self, error: Error) {
         self.refusal.get_or_insert(error);
         self.bytes = Vec::new();
+    }
+
+    /// A later frame may omit the fields of the first, but not change them (2.7.5).
+    fn check_continuation(&self, transfer: &Transfer) -> Result<(), Error> {
+        let text = if transfer.delivery_id.is_some_and(|id| id != self.id) {
+            "a delivery began inside another"
+        } else if transfer.delivery_tag.is_some() && transfer.delivery_tag != self.first_tag {
+            "the frames of a delivery have different delivery tags"
+        } else if transfer.message_format.is_some_and(|it| it != self.format) {
+            "the frames of a delivery have different message formats"
+        } else {
+            return Ok(());
+        };
+        Err(Error::new("amqp:not-allowed", text))
+    }
+
+    /// Takes a refusal that can only be told by a detach, which need not wait for the last frame.
+    fn take_final_refusal(&mut self) -> Option<Error> {
+        let is_unheard = self.is_settled && self.transaction.is_none();
+        let mut error = self.refusal.take_if(|it| is_unheard && !it.is_passing())?;
+        if let Some(tag) = &self.tag {
+            error.add_delivery_tag(tag);
+        }
+        Some(error)
     }
 
     /// Holds no spare capacity, because a queue may keep it for long.
@@ -158,15 +186,9 @@ impl Producer {
             }
         }
         let mut arrival = match earlier {
-            Some(earlier) => earlier,
+            Some(earlier) => earlier.check_continuation(transfer).map(|()| earlier)?,
             None => self.begin(transfer, payload)?,
         };
-        if transfer.delivery_id.is_some_and(|id| id != arrival.id) {
-            return Err(Error::new(
-                "amqp:not-allowed",
-                "a delivery began inside another",
-            ));
-        }
         arrival.transaction = transaction;
         arrival.is_settled |= transfer.settled == Some(true);
         if !transfer.aborted {
@@ -175,6 +197,9 @@ impl Producer {
                     Ok(()) => arrival.bytes.extend_from_slice(payload),
                     Err(error) => arrival.refuse(error),
                 }
+            }
+            if let Some(error) = arrival.take_final_refusal() {
+                return Err(error);
             }
             if transfer.more {
                 shared.incomplete_bytes =
@@ -214,15 +239,18 @@ impl Producer {
             )
         })?;
         self.delivery_count = self.delivery_count.wrapping_add(1);
+        let format = transfer.message_format.unwrap_or(0);
         Ok(Arrival {
             id,
             is_settled: false,
             is_best_effort: transfer.settled == Some(true) && !is_durable(payload),
             transaction: None,
             tag: (self.is_anonymous && tag.len() <= TAG_LENGTH_MAX).then(|| tag.as_slice().into()),
-            refusal: (transfer.message_format.unwrap_or(0) != 0)
+            refusal: (format != 0)
                 .then(|| Error::new("amqp:not-implemented", "only message format 0 is supported")),
             is_resumed: transfer.resume,
+            format,
+            first_tag: transfer.more.then(|| tag.clone()),
             bytes: Vec::new(),
         })
     }

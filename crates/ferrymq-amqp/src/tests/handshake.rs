@@ -170,6 +170,22 @@ fn a_refused_connection_is_opened_with_a_warning_and_closed_with_its_error() {
 }
 
 #[test]
+fn proton_gets_no_open_before_a_refusal_that_asks_it_to_try_again() {
+    for (channel_max, condition, frames) in [
+        (32767, "amqp:connection:forced", 1),
+        (32767, "amqp:unauthorized-access", 2),
+        (65535, "amqp:connection:forced", 2),
+    ] {
+        let open = with(open(512), 3, Value::Ushort(channel_max));
+        let mut peer = Peer::opening(Limits::default(), &open);
+        peer.command(Command::Close(Some(Error::new(condition, "refused"))));
+        let sent = peer.frames();
+        assert_eq!(sent.len(), frames);
+        assert!(matches!(sent.last(), Some(Performative::Close(_))));
+    }
+}
+
+#[test]
 fn a_close_is_answered_by_the_owner() {
     let mut peer = Peer::open();
     assert_eq!(peer.send(&list(0x18, [])), [Event::CloseRequested(None)]);

@@ -33,13 +33,21 @@ fn source_with(durable: bool, filters: Vec<(&str, Value)>, capabilities: &[&str]
 
 #[test]
 fn addresses_name_a_kind_and_a_queue_manager() {
-    use NodeKind::{Queue, TemporaryQueue, Topic};
+    use NodeKind::{Queue, TemporaryQueue, TemporaryTopic, Topic};
+    let private = "TEMP/ferrymq-private-1";
+    for prefix in ["", "topic://", "queue://", "queue:///"] {
+        for hint in [None, Some(Queue), Some(Topic)] {
+            let it = Address::parse(&format!("{prefix}{private}"), hint);
+            assert_eq!((it.kind, &*it.name), (TemporaryTopic, private));
+        }
+    }
     for (text, hint, kind, name, queue_manager) in [
         ("A/B", None, Queue, "A/B", None),
         ("a/b", Some(Topic), Topic, "a/b", None),
         ("topic://a/b", Some(Queue), Topic, "a/b", None),
         ("queue://A", Some(TemporaryQueue), TemporaryQueue, "A", None),
         ("queue:///A", None, Queue, "A", None),
+        ("topic://b?targetClient=1", None, Topic, "b", None),
         ("queue://QM2/A", Some(Topic), Queue, "A", Some("QM2")),
     ] {
         let it = Address::parse(text, hint);
@@ -167,6 +175,38 @@ fn a_dynamic_target_gets_its_address_from_the_owner_and_the_relay_has_none() {
         peer.request(&attach_producer(1, list(0x29, []))).terminus,
         Terminus::default()
     );
+}
+
+#[test]
+fn regression_the_properties_of_a_dynamic_node_must_have_their_types() {
+    for (key, value, is_valid) in [
+        ("lifetime-policy", uint(7), false),
+        ("lifetime-policy", list(0x24, []), false),
+        ("lifetime-policy", described(0x2b, uint(7)), false),
+        ("lifetime-policy", list(0x2b, []), true),
+        ("lifetime-policy", list(0x2e, []), true),
+        ("supported-dist-modes", "move".into(), false),
+        ("supported-dist-modes", symbol("move"), true),
+        ("supported-dist-modes", symbols(&["move", "copy"]), true),
+        ("x-other", uint(7), true),
+    ] {
+        let properties = Value::Map([(symbol(key), value)].into_iter().collect());
+        let node = |code| list(code, [NULL, NULL, NULL, NULL, YES, properties.clone()]);
+        for attach in [
+            attach_consumer(0, node(0x28)),
+            attach_producer(0, node(0x29)),
+        ] {
+            let mut peer = Peer::open();
+            let is_requested = matches!(peer.send(&attach)[..], [Event::AttachRequested(_)]);
+            assert_eq!(is_requested, is_valid, "{attach:?}");
+            if !is_valid {
+                let Some(Performative::Detach(detach)) = peer.frames().pop() else {
+                    panic!("{attach:?}")
+                };
+                assert_eq!(condition(detach.error), "amqp:invalid-field");
+            }
+        }
+    }
 }
 
 #[test]

@@ -195,21 +195,50 @@ fn a_resumed_delivery_is_ignored() {
 fn a_presettled_producer_goes_on_after_a_passing_refusal_unless_the_message_is_durable() {
     let mut peer = producer(Limits::default());
     let presettled = |id| with(transfer(0, id, false, NULL), 4, YES);
-    let too_long = vec![0; MESSAGE_SIZE_MAX as usize + 1];
-    only!(
-        peer.send_with(&presettled(0), &too_long),
-        Event::Discarded(_)
-    );
     only!(peer.send(&presettled(1)), Event::Received { receipt, .. });
     let full = Error::from_reason(ReasonCode::Q_FULL, "Q");
     peer.settle(receipt, Outcome::Rejected(Some(full.clone())));
-    assert_eq!(peer.events(), [Event::Discarded(full)]);
+    assert_eq!(peer.events(), [Event::Discarded(full.clone())]);
     assert_eq!(peer.output(), b"");
-    let durable = [encode(&list(0x70, [YES])), too_long].concat();
-    assert_eq!(
-        failure(peer.send_with(&presettled(2), &durable)),
-        "amqp:link:message-size-exceeded"
+    only!(
+        peer.send_with(&presettled(2), &encode(&list(0x70, [YES]))),
+        Event::Received { receipt, .. }
     );
+    peer.settle(receipt, Outcome::Rejected(Some(full)));
+    assert_eq!(failure(peer.events()), "amqp:resource-limit-exceeded");
+}
+
+#[test]
+fn regression_a_presettled_message_that_is_too_long_detaches_its_producer_at_once() {
+    let presettled = |more| with(transfer(0, 0, more, NULL), 4, YES);
+    let mut peer = producer(Limits::default());
+    let part = vec![0; MESSAGE_SIZE_MAX as usize];
+    assert_eq!(peer.send_with(&presettled(true), &part), []);
+    peer.send_with(&presettled(true), b"x");
+    assert_eq!(peer.detach_condition(), "amqp:link:message-size-exceeded");
+    assert_eq!(peer.connection.incomplete_bytes(), 0);
+    for reason in [ReasonCode::DATA_LENGTH_ERROR, ReasonCode::MSG_TOO_BIG_FOR_Q] {
+        let mut peer = producer(Limits::default());
+        only!(
+            peer.send(&presettled(false)),
+            Event::Received { receipt, .. }
+        );
+        peer.settle(
+            receipt,
+            Outcome::Rejected(Some(Error::from_reason(reason, "Q"))),
+        );
+        assert_eq!(peer.detach_condition(), "amqp:link:message-size-exceeded");
+    }
+}
+
+#[test]
+fn regression_a_later_frame_must_not_contradict_the_first() {
+    for (position, other) in [(2, binary(b"other")), (3, uint(1))] {
+        let mut peer = producer(Limits::default());
+        peer.send(&transfer(0, 0, true, NULL));
+        let events = peer.send(&with(transfer(0, 0, false, NULL), position, other));
+        assert_eq!(failure(events), "amqp:not-allowed");
+    }
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use ferrymq_authority::topic_of_publication;
 use ferrymq_objects::{Enabled, QueueManager};
+pub use ferrymq_types::amqp::TEMPORARY_TOPIC_PREFIX;
 use ferrymq_types::{Properties, QueueName, ReasonCode, TopicString};
 
 use super::Topics;
@@ -128,9 +129,6 @@ pub(crate) fn is_managed(name: &QueueName) -> bool {
         .iter()
         .any(|names| name.as_str().starts_with(names.trim_end_matches('*')))
 }
-
-/// The start of a temporary topic's address. A channel's topic root may precede it.
-pub const TEMPORARY_TOPIC_PREFIX: &str = "TEMP/ferrymq-private-";
 
 /// Whether a topic string is that of a temporary topic, which no wildcard matches.
 #[must_use]

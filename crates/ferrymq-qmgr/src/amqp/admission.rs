@@ -309,7 +309,9 @@ impl Gate {
             call,
             peer,
         ) {
-            Ok(()) => Error::redirect(to, text),
+            Ok(()) if request.is_qpid_jms() => Error::redirect(to, text),
+            // Proton and rhea give up for good on a redirect, and try their next address after this.
+            Ok(()) => try_again(text).with_endpoint(to),
             Err(refusal) => try_again(error_of(&refusal).description()),
         }
     }

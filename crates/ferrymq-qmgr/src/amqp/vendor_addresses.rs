@@ -41,12 +41,6 @@ pub(super) fn objection(
     if let Some((_, options)) = name.split_once('?')
         && (!is_topic || options.contains('='))
     {
-        if is_topic && !reads {
-            // An existing subscription may have the same string.
-            return Some(Objection::Warn(
-                "destination options count as a part of the topic string; remove them",
-            ));
-        }
         let mut keys = options.split('&').filter_map(|it| it.split('=').next());
         let advice = keys.find_map(option_advice).unwrap_or("remove them");
         return refuse(format!("destination options are not supported; {advice}"));

@@ -15,6 +15,9 @@ pub use view::{JmsView, PROVIDER_PROPERTIES, without_header};
 /// The annotation that holds `JMSDeliveryTime`.
 pub const DELIVERY_TIME: &str = "x-opt-delivery-time";
 
+/// The start of a temporary topic's address. A channel's topic root may precede it.
+pub const TEMPORARY_TOPIC_PREFIX: &str = "TEMP/ferrymq-private-";
+
 /// The property that holds the topic of a publication.
 pub const TOPIC_PROPERTY: &str = "mqps.Top";
 

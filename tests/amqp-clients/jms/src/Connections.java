@@ -33,6 +33,19 @@ class Connections extends Cases {
         }
     }
 
+    /** A service that does not use JMS knows only the address. */
+    @Test
+    void aTemporaryTopicIsReachedByItsAddressAlone() throws Exception {
+        TemporaryTopic replies = session.createTemporaryTopic();
+        MessageConsumer consumer = session.createConsumer(replies);
+        Session server = connect().createSession();
+        Queue address = server.createQueue(replies.getTopicName());
+        send(server, address, "named");
+        server.createProducer(null).send(address, server.createTextMessage("anonymous"));
+        expectOnly(consumer, "named", "anonymous");
+        assertThrows(InvalidDestinationException.class, () -> server.createConsumer(address));
+    }
+
     @Test
     void onlyItsConnectionConsumesFromATemporaryQueue() throws Exception {
         Queue byName = session.createQueue(session.createTemporaryQueue().getQueueName());

@@ -187,4 +187,12 @@ class Queues extends Cases {
         assertSame(message, results.poll(Node.PATIENCE, TimeUnit.MILLISECONDS));
         expectOnly(queue, "a");
     }
+
+    /** The client sends this message without a header. */
+    @Test
+    void aNonPersistentSendOverridesTheDefaultOfItsQueue() throws Exception {
+        alter("DEFPSIST(YES)");
+        session.createProducer(queue).send(session.createMessage(), DeliveryMode.NON_PERSISTENT, Message.DEFAULT_PRIORITY, 0);
+        assertEquals(DeliveryMode.NON_PERSISTENT, receive(session.createConsumer(queue)).getJMSDeliveryMode());
+    }
 }

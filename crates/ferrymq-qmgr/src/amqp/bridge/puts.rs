@@ -60,7 +60,7 @@ impl Bridge {
             put: Box::new(Put {
                 object,
                 priority: Some(descriptor.priority),
-                persistence: Some(descriptor.persistence),
+                persistence: sent.persistence,
                 descriptor,
                 header: Bytes::new(),
                 body: sent.data,
