@@ -63,7 +63,7 @@ const ONLY_IN_ALL: &[(&str, &str)] = &[
     ("the manual's scenarios", "test(/_as_printed$/)"),
     (
         "JMS, rhea and Proton",
-        "test(/^(amqp::(library|stock_clients)|identity::amqp)::/)",
+        "test(/^(amqp::(library|planned_stops|stock_clients)|identity::amqp)::/)",
     ),
 ];
 

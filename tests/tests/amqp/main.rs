@@ -4,5 +4,6 @@ mod artemis;
 mod bad_input;
 mod library;
 mod order;
+mod planned_stops;
 mod released_addresses;
 mod stock_clients;
