@@ -147,7 +147,7 @@ impl Inner {
                 answer => answer,
             };
             answer.map_err(|status| {
-                self.peers.check_refusal(&status);
+                self.peers.check_refusal(member.id, &status);
                 self.peers.failed(member.id, &status)
             })
         });

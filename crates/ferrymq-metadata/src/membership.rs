@@ -548,8 +548,8 @@ impl Inner {
         tracing::error!(
             id = "FMQ9072E",
             node = self.config.node,
-            "this node was removed from the cluster; its queue managers refuse new messages \
-             and can be drained. To rejoin, use an empty data directory"
+            "this node was removed from the cluster, or excluded by a forced recovery; it runs no replica, and its \
+             single copies refuse new messages and can be drained. To rejoin, use an empty data directory"
         );
     }
 }

@@ -184,7 +184,7 @@ impl Connection {
 
     fn failed(&self, status: &Status) -> RpcError {
         let problem = self.peers.failed(self.member.id, status);
-        self.peers.check_refusal(status);
+        self.peers.check_refusal(self.member.id, status);
         self.peers.note(self.member.id, Some(&problem));
         if was_not_sent(status) || was_refused(status) {
             unreachable(problem)

@@ -17,6 +17,17 @@ impl Metadata {
         self.inner.config.node
     }
 
+    /// Resolves when another node says that this one was removed, or excluded by a forced recovery.
+    pub async fn removed(&self) {
+        self.inner.peers.removed().cancelled().await;
+    }
+
+    /// The id of that node, which is still in the cluster.
+    #[must_use]
+    pub fn removed_by(&self) -> Option<u64> {
+        self.inner.peers.removed_by()
+    }
+
     /// Opens a new connection to the peer listener of `node`.
     #[must_use]
     pub fn connect_peer(&self, node: u64) -> Connecting {

@@ -121,6 +121,8 @@ pub(crate) struct Peers {
     learners: Mutex<BTreeSet<u64>>,
     /// Cancelled once another node has said that this one is no longer part of the cluster.
     removed: CancellationToken,
+    /// The node that said so first.
+    removed_by: OnceLock<u64>,
 }
 
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -137,6 +139,7 @@ impl Peers {
             contacts: Mutex::new(BTreeMap::new()),
             learners: Mutex::default(),
             removed: CancellationToken::new(),
+            removed_by: OnceLock::new(),
         }
     }
 
@@ -145,9 +148,14 @@ impl Peers {
         &self.removed
     }
 
-    /// Notes a refusal that says that this node was taken out of the cluster.
-    pub(crate) fn check_refusal(&self, status: &Status) {
+    pub(crate) fn removed_by(&self) -> Option<u64> {
+        self.removed_by.get().copied()
+    }
+
+    /// Notes a refusal by `node` that says that this node was taken out of the cluster.
+    pub(crate) fn check_refusal(&self, node: u64, status: &Status) {
         if status.metadata().contains_key(REMOVED) {
+            self.removed_by.get_or_init(|| node);
             self.removed.cancel();
         }
     }

@@ -179,9 +179,10 @@ impl Host {
         Ok(())
     }
 
-    /// Whether the node was removed from its cluster: its messages may leave, and none may arrive.
+    /// Whether the node was removed from its cluster, or excluded by a forced recovery. The messages of its single copies may leave, and
+    /// none may arrive. It runs no replica, because those queue managers continue elsewhere.
     pub(crate) fn is_removed(&self) -> bool {
-        self.was_removed || self.metadata.status().removed
+        self.was_removed || self.metadata.removed_by().is_some()
     }
 
     /// Whether the node had no definitions when it started. Until it has caught up, it passes through those of the past.

@@ -58,6 +58,8 @@ pub(crate) struct Takeover {
     pub(crate) group: Box<GroupCommit>,
     /// Of the previous active replica.
     pub(crate) note: Note,
+    /// The time of the group's last forced recovery.
+    pub(crate) forced_at: Option<ferrymq_types::Timestamp>,
 }
 
 /// An engine that is being rebuilt from stored rows.
@@ -199,6 +201,7 @@ pub(crate) fn start(
         name: name.clone(),
         source,
     };
+    let forced_at = takeover.as_ref().and_then(|t| t.forced_at);
     let (group, previous) = takeover.map(|t| (t.group, t.note)).unzip();
     let previous = previous.unwrap_or_default();
     let note = Note {
@@ -228,6 +231,9 @@ pub(crate) fn start(
         saved_messages::restore(&path, position, &mut builder, &spill).map_err(store_error)?;
     builder.resume(epoch, position);
     builder.message_ids_from(note.first_message_number);
+    if let Some(time) = forced_at {
+        builder.outcomes_lost_until(time);
+    }
     let mut effects = Vec::new();
     let mut engine = builder.finish(&mut effects);
     for (queue, sequence, message) in saved {

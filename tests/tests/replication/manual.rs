@@ -203,10 +203,31 @@ fn rebuild_from_node1(between: &str) -> String {
 #[test]
 fn regression_a_cluster_that_lost_two_disks_is_rebuilt_from_the_third() {
     let old_nodes_return = r#"
+        ferrymq get ORDERS | grep 'only once'
+        at() { FERRYMQ_URL=https://$(sed -n 's/^mq = "\(.*\)"/\1/p' ~/c/node$1/ferrymq.toml) ferrymq "${@:2}"; }
+        leads_to_node1() {
+            for n in 2 3; do
+                eventually "grep FMQ9072E ~/$n.log"
+                eventually "at $n queue show ORDERS 2>&1 | grep 'excluded from its cluster by a forced recovery.*connect to node node1'"
+                status=0; at $n get ORDERS || status=$?
+                test $status = 4
+                at $n put ORDERS "through node$n"
+                ferrymq get ORDERS | grep "through node$n"
+            done
+        }
+        # Cut off from the survivor, they elect an active replica of their own.
+        kill -STOP ${pid[1]}
         serve 2; serve 3
-        for n in 2 3; do eventually "grep FMQ9072E ~/$n.log"; done
+        eventually "grep FMQ9850I ~/[23].log | grep QM1"
+        kill -CONT ${pid[1]}
+        leads_to_node1
+        crash 2 3
+        serve 2; serve 3
+        leads_to_node1
+        test -z "$(grep FMQ9850I ~/[23].log)"
         eventually "ferrymq mqsc QM1 -e 'DEFINE QLOCAL(UNDISTURBED) REPLACE'"
         crash 2 3
+        ferrymq store check ~/c/node2/data | grep 'ORDERS.* 1\b'
         ferrymq cluster recover --config ~/c/node2/ferrymq.toml --yes 2>&1 | grep 'this node was removed'
         printf damaged >~/c/node3/data/metadata/state/CURRENT
         ferrymq serve --config ~/c/node3/ferrymq.toml 2>&1 | grep 'join again with .ferrymq cluster token --replace node3'
@@ -216,6 +237,8 @@ fn regression_a_cluster_that_lost_two_disks_is_rebuilt_from_the_third() {
         r#"{THREE_NODES}
         recover() {{ ferrymq cluster recover --config c/node1/ferrymq.toml "$@" 2>&1; }}
         recover --yes | grep 'node1 is running; stop it first'
+        ferrymq put ORDERS 'only once' --persistent
+        ferrymq replica status --wait
         crash 2 3
         eventually "! ferrymq cluster members -o json | grep 'quorum.*true'"
         # The replicas notice the loss of their majority independently of the definitions.

@@ -4,12 +4,14 @@ use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::PathBuf;
+use std::time::Instant;
 
+use ferrymq_client::wire::{ResolveUnitOfWorkRequest, UnitOfWorkState};
 use ferrymq_tests::cluster::private_address;
 use ferrymq_tests::wait::eventually;
 use ferrymq_tests::warnings::{MEMBERS_CHANGE, REPLICA_REBUILT};
 
-use crate::replication::support::{Group, configure_replica};
+use crate::replication::support::{Group, configure_replica, numbered};
 
 fn store(group: &Group, number: usize) -> PathBuf {
     group.nodes.data(number).join("qmgrs/QM1")
@@ -73,12 +75,25 @@ async fn a_forced_recovery_continues_from_the_survivor_and_supersedes_the_others
     let mut group = Group::start_for_elections().await;
     group.put_all("Q", 0..3).await;
     group.switch_to(3).await;
+    let sent = Instant::now();
+    let outcome = async |group: &Group, number| {
+        let request = ResolveUnitOfWorkRequest {
+            unit_of_work_id: numbered("Q", number).unit_of_work_id,
+            age_ms: u64::try_from(sent.elapsed().as_millis()).unwrap(),
+            ..Default::default()
+        };
+        let resolve = group.call(async |client| client.resolve_unit_of_work(request.clone()).await);
+        resolve.await.unwrap().state()
+    };
+    assert_eq!(outcome(&group, 100).await, UnitOfWorkState::BackedOut);
     group.kill(1);
     group.kill(2);
 
     // The definitions have no majority either.
     eventually(async || group.try_run(3, "replica recover QM1 --from n3 --yes")).await;
     group.put_all("Q", 3..5).await;
+    // Only the lost replicas may have had its commit.
+    assert_eq!(outcome(&group, 101).await, UnitOfWorkState::Unknown);
 
     for number in [1, 2] {
         group.restart(number);
@@ -90,6 +105,7 @@ async fn a_forced_recovery_continues_from_the_survivor_and_supersedes_the_others
         .await;
     group.switch_to(1).await;
     assert_eq!(group.numbers("Q").await, [0, 1, 2, 3, 4]);
+    assert_eq!(outcome(&group, 102).await, UnitOfWorkState::Unknown);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

@@ -89,6 +89,11 @@ impl EngineBuilder {
         self.engine.journal.message_ids_from(first);
     }
 
+    /// The store may lack commits up to `time`, so an id of that age without an outcome stays in doubt.
+    pub fn outcomes_lost_until(&mut self, time: Timestamp) {
+        self.engine.journal.raise_horizon(time);
+    }
+
     /// Sets limits other than the default ones.
     pub fn limits(&mut self, limits: Limits) {
         self.engine.set_limits(limits);

@@ -219,6 +219,10 @@ impl Journal {
         position
     }
 
+    pub(crate) fn raise_horizon(&mut self, time: Timestamp) {
+        self.outcomes.horizon = self.outcomes.horizon.max(time);
+    }
+
     pub(crate) fn note_orderly_close(&mut self, connection: ConnectionId) {
         self.outcomes.retention.note_closed(connection);
     }

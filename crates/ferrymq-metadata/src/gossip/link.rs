@@ -97,7 +97,7 @@ impl OpenLink {
                 Ok(())
             }
             Err(status) => {
-                peers.check_refusal(&status);
+                peers.check_refusal(self.node, &status);
                 Err(with_cause(&status))
             }
         }

@@ -12,8 +12,8 @@ use ferrymq_tls::{CipherSpec, HandshakeOptions};
 use ferrymq_transport::PeerInfo;
 use ferrymq_types::{ChannelName, QueueManagerName, QueueName, ReasonCode};
 
-use super::failover::{active_replica, other_replicas};
-use super::port::{Port, named_channel};
+use super::failover::{active_replica, endpoint_at, other_replicas};
+use super::port::{Port, named_channel, target};
 use super::{error_of, try_again};
 use crate::application::{Admitted, Applications, Caller, OptionNames};
 use crate::channel_tls;
@@ -273,6 +273,20 @@ impl Gate {
         }
         if error.reason != ReasonCode::STANDBY_Q_MGR {
             return try_again(error_of(error).description());
+        }
+        if self.replication.host().is_removed() {
+            // Of the surviving node, only the address of `listen.mq` is known.
+            let address = error.object.as_deref().filter(|_| self.port == Port::Mq);
+            let survivor = address.and_then(target).map(|it| endpoint_at(&it, name));
+            let cause = Error::from_reason(error.reason, &error.text);
+            return self.redirect(
+                peer,
+                call,
+                request,
+                name,
+                survivor.as_ref(),
+                cause.description(),
+            );
         }
         // The error's own text and address are for gRPC clients.
         let standby =

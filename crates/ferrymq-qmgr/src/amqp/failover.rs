@@ -1,6 +1,7 @@
 //! The AMQP listeners of a queue manager's replicas, for redirects and failover lists.
 
 use ferrymq_amqp::Endpoint;
+use ferrymq_transport::Target;
 use ferrymq_types::QueueManagerName;
 
 use super::port::Port;
@@ -40,10 +41,13 @@ pub(super) fn other_replicas(replication: &Replication, name: &QueueManagerName)
     known.unwrap_or_default()
 }
 
-/// Its virtual host names the queue manager, because that node's default may be another.
 fn endpoint(replica: &ReplicaStatus, name: &QueueManagerName, port: Port) -> Option<Endpoint> {
-    let address = port.address_of(replica)?;
+    Some(endpoint_at(&port.address_of(replica)?, name))
+}
+
+/// Its virtual host names the queue manager, because that node may have several.
+pub(super) fn endpoint_at(address: &Target, name: &QueueManagerName) -> Endpoint {
     let mut endpoint = Endpoint::new(&address.host, address.port);
     endpoint.hostname = name.to_string();
-    Some(endpoint)
+    endpoint
 }

@@ -57,7 +57,7 @@ impl Port {
     }
 }
 
-fn target(connection_name: &str) -> Option<Target> {
+pub(super) fn target(connection_name: &str) -> Option<Target> {
     let address = parse_connection_name(connection_name).ok()?.pop()?;
     Some(Target {
         host: address.host,

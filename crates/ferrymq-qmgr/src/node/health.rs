@@ -52,8 +52,7 @@ pub(crate) fn checks(node: &Node) -> Vec<HealthCheck> {
     } else {
         Some("starting or stopping".to_owned())
     };
-    let removed =
-        "this node was removed from the cluster and refuses new messages; drain it, then stop it";
+    let removed = "this node was removed from the cluster, or excluded by a forced recovery, and refuses new messages; drain its single copies, then stop it";
     let vital = |name, problem| HealthCheck {
         name,
         problem,

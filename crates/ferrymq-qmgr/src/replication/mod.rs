@@ -216,6 +216,9 @@ impl Replication {
             return None;
         }
         let status = self.status(name)?;
+        if host.is_removed() {
+            return Some(self.continues_elsewhere(name));
+        }
         let text = match status.active.filter(|_| status.quorum) {
             Some(active) if active != host.config().node.name => {
                 let text = format!(
@@ -233,6 +236,30 @@ impl Replication {
             ),
         };
         Some(call_error(ReasonCode::Q_MGR_NOT_AVAILABLE, name, text))
+    }
+
+    /// The answer of a removed node for a replicated queue manager. It leads to the node that reported the removal.
+    fn continues_elsewhere(&self, name: &QueueManagerName) -> CallError {
+        let survivor = self.host().metadata().removed_by();
+        let there = survivor.map_or_else(
+            || "another node".to_owned(),
+            |id| format!("node {}", status::node_name(self, id)),
+        );
+        let text = format!(
+            "this node was excluded from its cluster by a forced recovery, or replaced, and runs no replica of {name} any more; connect to {there}"
+        );
+        CallError {
+            object: self.survivor_address(),
+            ..call_error(ReasonCode::STANDBY_Q_MGR, name, text)
+        }
+    }
+
+    /// The client address, as `host(port)`, of the node that reported this node's removal.
+    fn survivor_address(&self) -> Option<String> {
+        let metadata = self.host().metadata();
+        let placements = metadata.placements();
+        let survivor = placements.node(metadata.removed_by()?)?;
+        Some(survivor.client_address.clone())
     }
 
     /// Hands a queue manager that is active here over to node `to`, or to the best replica. Returns the new active node.

@@ -57,7 +57,7 @@ async fn start_replicas(replication: &Arc<Replication>, mut hosting: Hosting) {
         let stored = BTreeSet::from_iter(stored.iter().filter_map(|path| path.file_name()));
         for (name, defined) in &current.queue_managers {
             let nodes = defined.attributes.replicas();
-            if nodes.is_empty() || held.contains(name) {
+            if nodes.is_empty() || held.contains(name) || host.is_removed() {
                 continue;
             }
             let directory = store_files::directory(&host.config().node.data_dir, name);

@@ -70,14 +70,14 @@ impl ReplicaTask {
         }
     }
 
-    /// Runs until the node ends, or neither has nor should have this replica. `single` is the supervisor of the single copy.
+    /// Runs until the node ends or is removed, or neither has nor should have this replica. `single` is the supervisor of the single copy.
     pub(super) async fn run(mut self, single: Option<JoinHandle<Option<supervisor::End>>>) {
         if let Some(single) = single {
             self.duties.engine = single.await.ok().flatten();
         }
         let mut down_since = Instant::now();
         let host = self.replication.host().clone();
-        while !host.is_stopping() && !host.is_deleted(Some(self.id)) {
+        while !host.is_stopping() && !host.is_removed() && !host.is_deleted(Some(self.id)) {
             let since = Instant::now();
             let result = match self.plan().await {
                 Ok(Some(start)) => self.open_and_serve(start).await,
@@ -88,6 +88,7 @@ impl ReplicaTask {
                 down_since = Instant::now();
             }
             if let Err(setback) = result
+                && !host.is_removed()
                 && !host.is_deleted(Some(self.id))
             {
                 let down_for = down_since.elapsed();

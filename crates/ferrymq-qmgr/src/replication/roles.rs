@@ -40,7 +40,7 @@ const CHANNEL_SAVE_MAX: Duration = Duration::from_secs(1);
 
 /// Why a replica is to be closed.
 pub(super) enum Exit {
-    /// The node stops, the queue manager is deleted, or a recovery is forced.
+    /// The node stops or is removed, the queue manager is deleted, or a recovery is forced.
     Requested,
     Damaged(String),
     Ended(Ended),
@@ -128,8 +128,9 @@ impl Roles<'_> {
             let exit = self.follow_role(duties, &handed_over).await;
             self.replica.set_electable(false);
             duties.stop_engine(self.replication, self.name).await;
-            let is_deleted = self.replication.host().is_deleted(Some(self.id));
-            if !matches!(exit, Exit::Ended(_)) && !is_deleted {
+            let host = self.replication.host();
+            let has_no_successor = host.is_removed() || host.is_deleted(Some(self.id));
+            if !matches!(exit, Exit::Ended(_)) && !has_no_successor {
                 self.step_down().await;
             }
             exit
@@ -243,6 +244,7 @@ impl Roles<'_> {
             tokio::select! {
                 biased;
                 () = self.replication.host().cancelled() => return Exit::Requested,
+                () = self.replication.host().metadata().removed() => return Exit::Requested,
                 () = self.replication.host().deleted(Some(self.id)) => return Exit::Requested,
                 ended = self.replica.ended() => return Exit::Ended(ended),
                 cause = engine_ended(&mut duties.engine) => {
@@ -300,6 +302,7 @@ impl Roles<'_> {
 
     async fn take_over(&self, duties: &mut Duties, leadership: Leadership) -> Result<(), String> {
         let note = Note::from_bytes(leadership.note())?;
+        let forced_at = self.replica.forced_at(leadership.epoch());
         let group = Box::new(GroupCommit::new(
             leadership,
             self.replica.clone(),
@@ -318,7 +321,11 @@ impl Roles<'_> {
         let started = supervisor::start(
             self.replication.queue_managers(),
             self.name,
-            Some(Takeover { group, note }),
+            Some(Takeover {
+                group,
+                note,
+                forced_at,
+            }),
         )
         .await;
         duties.engine = Some(started.map_err(|error| error.to_string())?);

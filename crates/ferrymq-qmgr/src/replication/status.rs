@@ -90,9 +90,10 @@ impl Replication {
     /// The client addresses of a queue manager's replicas, as far as they are known here.
     pub(crate) fn replica_addresses(&self, name: &QueueManagerName) -> Vec<Address> {
         let replicas = self.status(name).unwrap_or_default().replicas;
-        let parsed = replicas
-            .iter()
-            .filter_map(|replica| parse_connection_name(&replica.address).ok());
+        let known = replicas.into_iter().map(|replica| replica.address);
+        let parsed = known
+            .chain(self.survivor_address())
+            .filter_map(|address| parse_connection_name(&address).ok());
         let mut addresses: Vec<_> = parsed.flatten().collect();
         addresses.sort();
         addresses.dedup();

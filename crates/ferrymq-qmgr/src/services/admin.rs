@@ -207,7 +207,7 @@ impl AdminService {
             .server
             .replication()
             .not_active(name)
-            .filter(|error| error.reason == reason);
+            .filter(|error| error.reason == reason || host.is_removed());
         Err(error
             .unwrap_or_else(|| CallError::new(reason, None, Some(name.to_string())))
             .to_status())

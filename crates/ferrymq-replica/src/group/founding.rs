@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use ferrymq_types::{Epoch, Timestamp};
 use openraft::storage::{RaftLogReader as _, RaftLogStorage as _, RaftLogStorageExt as _};
 use openraft::{EntryPayload, LogIdOptionExt as _};
 
@@ -37,6 +38,12 @@ pub(super) struct GroupId(AtomicU64);
 impl GroupId {
     pub(super) fn get(&self) -> u64 {
         self.0.load(Ordering::Relaxed)
+    }
+
+    /// The end of the second in which the group was founded, if a forced recovery precedes `epoch`.
+    pub(super) fn forced_at(&self, epoch: Epoch) -> Option<Timestamp> {
+        let founded = Timestamp::from_millis((self.get() + 1) * 1000);
+        (epoch.get() >= FORCED_EPOCH_STEP).then_some(founded)
     }
 
     /// Joins `group` if the replica has none. Returns whether it is in `group`.

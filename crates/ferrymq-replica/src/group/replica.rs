@@ -16,7 +16,7 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use ferrymq_metadata::consensus::Elections;
-use ferrymq_types::BodyId;
+use ferrymq_types::{BodyId, Epoch, Timestamp};
 
 use super::agreement::Agreement;
 use super::answer::Answer;
@@ -171,6 +171,12 @@ impl Replica {
     #[must_use]
     pub fn watch(&self) -> watch::Receiver<GroupStatus> {
         self.0.status.subscribe()
+    }
+
+    /// The time of the last forced recovery before `epoch`. Commits up to then may be missing.
+    #[must_use]
+    pub fn forced_at(&self, epoch: Epoch) -> Option<Timestamp> {
+        self.local().group.forced_at(epoch)
     }
 
     /// Why puts must be refused, if the leader's majority depends on a follower that is out of space.
