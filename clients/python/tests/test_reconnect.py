@@ -7,6 +7,7 @@ import pytest
 from harness import PATIENCE, background, entry, fails, wait_until
 from launcher import QUICK
 
+import ferrymq
 from ferrymq import InDoubtError, Message
 
 NODES = 3
@@ -113,12 +114,17 @@ def test_work_at_a_dead_node_is_in_doubt_and_not_repeated(connect, proxy, qm1, q
     assert (qm1.texts(queue), qm2.texts(queue)) == (["once"], ["next"])
 
 
+@pytest.mark.parametrize("cause", ["option", "default", "default of an open queue"])
 def test_a_non_persistent_put_is_not_repeated_after_a_restart(
-    connect, connection, proxy, qm1, qm2, queue
+    connect, connection, proxy, qm1, qm2, queue, cause
 ):
+    if cause != "option":
+        qm1.mqsc(f"ALTER QLOCAL({queue}) DEFPSIST(NO)")
+    message = Message("x", persistent=False if cause == "option" else None)
     with connect() as producer:
+        destination = producer.open(queue, put=True) if "open" in cause else queue
         proxy.lose_answers()
-        result = background(producer.put, queue, Message("x", persistent=False))
+        result = background(producer.put, destination, message)
         assert connection.get(queue, timeout=PATIENCE).text == "x"
         qm1.restart()
         proxy.cut()
@@ -171,8 +177,17 @@ def test_no_request_is_sent_while_a_lost_session_owns_the_reply_queue(connect, p
     assert qm1.texts(queue) == []
 
 
-def test_a_durable_subscriber_returns_to_its_publications(connect, connection, proxy):
-    with connect() as subscriber:
+def test_a_durable_subscriber_must_name_its_queue_manager(cluster, connect, qm1, qm2):
+    advice = "name the queue manager, such as QM1, or use a uniform cluster"
+    with connect() as of_group, fails(2436, advice):
+        of_group.subscribe("news", durable_name="archive")
+    either = {"url": f"https://{qm1.address},{qm2.address}", "channel": "APP.SVRCONN"}
+    with ferrymq.connect("", **either, **cluster.tls) as unnamed, fails(2436, advice):
+        unnamed.subscribe("news", durable_name="archive")
+
+
+def test_a_durable_subscriber_returns_to_its_publications(cluster, table, connection, proxy):
+    with cluster.connect("QM1", ccdt=table(entry(proxy.port, name="QM1"))) as subscriber:
         subscription = subscriber.subscribe("pinned", durable_name="pinned")
         proxy.cut()
         connection.publish("pinned", "x")

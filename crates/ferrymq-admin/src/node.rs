@@ -21,7 +21,7 @@ pub struct Site {
     pub tls: bool,
     /// The cluster's name, shown on each page.
     pub cluster: String,
-    /// The queue manager for requests that name none.
+    /// The queue manager that the console shows first.
     pub queue_manager: String,
 }
 
@@ -98,6 +98,12 @@ pub trait Node: Debug + Send + Sync {
     ) -> Result<(), Status> {
         Ok(())
     }
+
+    /// The queue manager for a REST request that names none.
+    ///
+    /// # Errors
+    /// Why the request needs a name, with the choices.
+    fn default_queue_manager(&self) -> Result<String, String>;
 
     /// Whether the role `dlq-operator` covers the messages of this queue.
     fn is_dead_letter_queue(&self, _queue_manager: &str, _queue: &str) -> bool {

@@ -12,6 +12,8 @@ use bytes::Bytes;
 use ferrymq_proto::v1;
 use ferrymq_proto::v1::messaging_client::MessagingClient;
 use ferrymq_types::ReasonCode;
+use prost::Message as _;
+use tonic::metadata::BinaryMetadataValue;
 use tonic::service::Routes;
 
 use crate::client::{call, messaging};
@@ -109,6 +111,16 @@ impl Puts {
     }
 }
 
+/// What decides the persistence of a put, and so whether the lack of a record proves that it did not happen.
+fn described(put: &v1::PutRequest) -> v1::PutRequest {
+    let mut described = put.clone();
+    let message = described.message.get_or_insert_default();
+    let persistence = message.descriptor.as_ref().map_or(0, |it| it.persistence);
+    *message = v1::Message::default();
+    message.descriptor.get_or_insert_default().persistence = persistence;
+    described
+}
+
 /// The response to a put that was sent earlier; `None` if it did not take effect and no longer can.
 async fn resolve(
     client: &mut MessagingClient<Routes>,
@@ -116,12 +128,16 @@ async fn resolve(
     unit_of_work_id: Bytes,
     sent: Instant,
 ) -> Result<Option<v1::PutResponse>> {
-    let request = v1::ResolveUnitOfWorkRequest {
+    let mut request = tonic::Request::new(v1::ResolveUnitOfWorkRequest {
         queue_manager: put.queue_manager.clone(),
         unit_of_work_id,
         age_ms: u64::try_from(sent.elapsed().as_millis()).unwrap_or(u64::MAX),
         ..Default::default()
-    };
+    });
+    let described = BinaryMetadataValue::from_bytes(&described(put).encode_to_vec());
+    request
+        .metadata_mut()
+        .insert_bin("ferrymq-lost-put-bin", described);
     let outcome = call(client.resolve_unit_of_work(request)).await?;
     match outcome.state() {
         v1::UnitOfWorkState::Committed => Ok(Some(v1::PutResponse {

@@ -4,7 +4,7 @@ use core::future::Future;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use tonic::metadata::AsciiMetadataValue;
+use tonic::metadata::{AsciiMetadataValue, BinaryMetadataValue};
 use tonic::service::Interceptor;
 use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Channel as GrpcChannel;
@@ -14,6 +14,7 @@ use ferrymq_proto::admin_v1::admin_client::AdminClient;
 use ferrymq_proto::admin_v1::monitor_client::MonitorClient;
 use ferrymq_proto::admin_v1::placement_client::PlacementClient;
 use ferrymq_proto::admin_v1::replication_client::ReplicationClient;
+use ferrymq_proto::v1::PutRequest;
 use ferrymq_proto::v1::messaging_client::MessagingClient;
 use ferrymq_tls::{ClientFiles, ClientTls, ServerRule};
 use ferrymq_transport::{ConnectError, Connection, connect};
@@ -136,6 +137,8 @@ pub(crate) struct Introduction {
     application: Option<AsciiMetadataValue>,
     queue_manager: Option<AsciiMetadataValue>,
     authorization: Option<AsciiMetadataValue>,
+    group: Option<AsciiMetadataValue>,
+    lost_put: Option<BinaryMetadataValue>,
 }
 
 impl Introduction {
@@ -145,6 +148,12 @@ impl Introduction {
             application: application.and_then(ascii),
             ..Self::default()
         }
+    }
+
+    /// For a client that accepts any queue manager of a group.
+    pub(crate) fn of_group(mut self, group: Option<&str>) -> Self {
+        self.group = group.and_then(ascii);
+        self
     }
 }
 
@@ -170,11 +179,15 @@ impl Interceptor for Introduction {
             ("ferrymq-queue-manager", &self.queue_manager),
             ("authorization", &self.authorization),
             ("ferrymq-channel", &self.channel),
+            ("ferrymq-group", &self.group),
             ("ferrymq-app-name", &self.application),
         ] {
             if let Some(value) = value {
                 metadata.insert(key, value.clone());
             }
+        }
+        if let Some(put) = &self.lost_put {
+            metadata.insert_bin("ferrymq-lost-put-bin", put.clone());
         }
         Ok(request)
     }
@@ -271,10 +284,17 @@ impl Client {
     }
 
     /// This client for the named queue manager: any other refuses its sessions and messaging calls with 2058.
-    /// An empty name means the node's only queue manager.
+    /// An empty name means the node's own queue manager; a node that has several refuses it.
     #[must_use]
     pub fn with_queue_manager(mut self, name: &str) -> Self {
         self.introduction.queue_manager = ascii(name).filter(|name| !name.is_empty());
+        self
+    }
+
+    /// This client for the outcome of a put with this destination.
+    pub(crate) fn with_lost_put(mut self, put: Option<&PutRequest>) -> Self {
+        let encoded = put.map(prost::Message::encode_to_vec);
+        self.introduction.lost_put = encoded.as_deref().map(BinaryMetadataValue::from_bytes);
         self
     }
 

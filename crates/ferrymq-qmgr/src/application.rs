@@ -71,6 +71,8 @@ pub(crate) struct Applications {
 pub(crate) struct Admitted {
     pub(crate) queue_manager: QueueManagerHandle,
     pub(crate) client: Client,
+    /// The group that it has asked for, such as `*ANY`; `*` if it has no name and several addresses. The listener sets it.
+    pub(crate) group: Option<String>,
     /// Identifies its network connection, if it has one.
     address: Option<SocketAddr>,
 }
@@ -89,7 +91,7 @@ impl Applications {
         }
     }
 
-    /// Admits an application to a queue manager. An empty name means the node's only one.
+    /// Admits an application to a queue manager. An empty name means the node's own, if that is unambiguous.
     ///
     /// # Errors
     /// 2058 for an unknown queue manager, 2059 or 2543 if it does not run here, 2035, or 2537 if the channel is full or stopped.
@@ -100,6 +102,7 @@ impl Applications {
         Ok(Admitted {
             queue_manager,
             client,
+            group: None,
             address: address.filter(|address| address.port() != 0),
         })
     }
@@ -124,6 +127,7 @@ impl Applications {
         Ok(Caller {
             connection,
             client,
+            group: admitted.group,
             unit_ids,
             ownership: ownership::Ownership::new(),
             option_names: self.option_names,

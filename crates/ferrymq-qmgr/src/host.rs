@@ -200,12 +200,64 @@ impl Host {
         }
     }
 
-    /// The name that a caller means. An empty one stands for the only entry of `node.qmgrs`, for a member of a uniform cluster that
-    /// has a copy here, or for the node's only queue manager.
+    /// The name that a caller means. An empty one stands for [`Self::preferred`], unless the node has a replica of another queue
+    /// manager: the addresses of a queue manager must never lead to another. The members of a uniform cluster count as one.
     pub(crate) fn resolve_name(&self, name: &str) -> Option<QueueManagerName> {
         if !name.is_empty() {
             return QueueManagerName::new(name).ok();
         }
+        let (name, definitions) = (self.preferred()?, self.metadata.definitions());
+        let all = &definitions.queue_managers;
+        let cluster = all.get(&name).and_then(|q| q.attributes.uniform_cluster());
+        let mut others = all
+            .values()
+            .map(|q| &q.attributes)
+            .filter(|q| q.name != name && (cluster.is_none() || q.uniform_cluster() != cluster));
+        let is_ambiguous = others.any(|q| q.replicas().contains(&self.config.node.name));
+        (!is_ambiguous).then_some(name)
+    }
+
+    /// Why [`Self::resolve_name`] has no answer to an empty name.
+    pub(crate) fn name_needed(&self) -> String {
+        const LISTED_MAX: usize = 20;
+        let names = self.hosted();
+        if names.len() < 2 {
+            return "this node has no queue manager of its own; name one".to_owned();
+        }
+        let listed = names.iter().take(LISTED_MAX).map(QueueManagerName::as_str);
+        let more = if names.len() > LISTED_MAX {
+            " and more"
+        } else {
+            ""
+        };
+        let listed = Vec::from_iter(listed).join(", ");
+        format!("this node has several queue managers ({listed}{more}); name one")
+    }
+
+    /// The queue manager for a client of a group, which accepts any.
+    pub(crate) fn for_group(&self) -> Option<QueueManagerName> {
+        self.preferred()
+            .or_else(|| self.hosted().into_iter().next())
+    }
+
+    /// The queue managers of `node.qmgrs`, then all others that have a copy here.
+    pub(crate) fn hosted(&self) -> Vec<QueueManagerName> {
+        let mut names = self.configured();
+        for (name, defined) in &self.metadata.definitions().queue_managers {
+            let is_listed = defined.attributes.is_replicated()
+                || self
+                    .metadata
+                    .placements()
+                    .is_created_by_command(defined.attributes.id);
+            if is_listed && self.has_copy(defined) && !names.contains(name) {
+                names.push(name.clone());
+            }
+        }
+        names
+    }
+
+    /// The only entry of `node.qmgrs`, a member of a uniform cluster that has a copy here, or the node's only queue manager.
+    fn preferred(&self) -> Option<QueueManagerName> {
         let (configured, definitions) = (self.configured(), self.metadata.definitions());
         let is_member = |q: &QueueManager| q.attributes.uniform_cluster().is_some();
         if let [only] = configured.as_slice()
@@ -224,7 +276,7 @@ impl Host {
         });
         member.map(|member| member.name.clone()).or_else(|| {
             let mut names = if configured.is_empty() {
-                self.own_queue_managers()
+                self.hosted()
             } else {
                 configured
             };

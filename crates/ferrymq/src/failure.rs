@@ -289,9 +289,9 @@ fn connection_hint(error: &ConnectionError) -> Option<&'static str> {
         (ConnectionError::Ccdt { .. }, ReasonCode::Q_MGR_NAME_ERROR) => {
             Some("choose entries with -m NAME or -m '*GROUP'; `ferrymq ccdt show` lists them")
         }
-        (ConnectionError::Unavailable(_), ReasonCode::Q_MGR_NAME_ERROR) => {
-            Some("check the name in -m; a CCDT group needs a star, as in -m '*ANY'")
-        }
+        (ConnectionError::Unavailable(_), ReasonCode::Q_MGR_NAME_ERROR) => Some(
+            "give the queue manager's exact name in -m; a CCDT group needs a star, as in -m '*ANY'",
+        ),
         (ConnectionError::Unavailable(attempts), ReasonCode::HOST_NOT_AVAILABLE) => {
             Some(match attempts.all() {
                 [only]

@@ -63,6 +63,89 @@ async fn puts_whose_answers_or_requests_are_lost_take_effect_once_and_in_order()
 }
 
 #[tokio::test]
+async fn regression_a_put_that_is_non_persistent_by_default_is_not_repeated() {
+    let (mut site, relay, connection) = relayed().await;
+    site.nodes.define(1, "DEFINE QLOCAL(NP) DEFPSIST(NO)").await;
+    let direct = site.nodes.client(1).await.with_timeout(None);
+    relay.set(Fault::LoseAnswers);
+    let (result, ()) = tokio::join!(connection.put(Put::queue("NP").text("once")), async {
+        let got = direct.get(Get::queue("NP").wait(PATIENCE).into()).await;
+        assert_eq!(got.unwrap().unwrap().data, "once");
+        site.restart(1).await;
+    });
+    assert_eq!(result.unwrap_err().reason().get(), 9002);
+    assert_eq!(site.nodes.depth(1, "NP").await, 0);
+}
+
+#[tokio::test]
+async fn a_lost_put_is_repeated_only_if_its_option_or_its_destination_makes_it_persistent() {
+    let (site, relay, _) = relayed().await;
+    for command in [
+        "DEFINE QLOCAL(NP) DEFPSIST(NO)",
+        "DEFINE QALIAS(TO.NP) TARGET(NP) DEFPSIST(YES)",
+        "DEFINE QALIAS(TO.ORDERS) TARGET(ORDERS) DEFPSIST(NO)",
+        "DEFINE TOPIC(KEPT) TOPICSTR('kept') DEFPSIST(YES)",
+        "DEFINE TOPIC(LIVE) TOPICSTR('live') DEFPSIST(NO)",
+    ] {
+        site.nodes.define(1, command).await;
+    }
+    // An open queue, the put, and its reason code.
+    for (handle, put, reason) in [
+        (None, Put::queue("NP"), 9002),
+        (None, Put::queue("NP").persistent(), 0),
+        (None, Put::queue("TO.NP"), 0),
+        (None, Put::topic("kept/a"), 0),
+        (None, Put::topic("live/a"), 9002),
+        (
+            Some("TO.ORDERS"),
+            order("ignores its own destination"),
+            9002,
+        ),
+        (Some("TO.NP"), Put::queue("NP"), 0),
+    ] {
+        let case = format!("{handle:?} {put:?}");
+        // A new connection reconnects without a pause.
+        let producer = Connection::connect(site.options("QM1")).await.unwrap();
+        let queue = match handle {
+            Some(name) => Some(producer.open(open_output(name)).await.unwrap()),
+            None => None,
+        };
+        relay.set(Fault::LoseRequests);
+        let mut sending = Box::pin(async {
+            match &queue {
+                Some(queue) => queue.put(put).await,
+                None => producer.put(put).await,
+            }
+        });
+        assert!(poll!(&mut sending).is_pending());
+        relay.set(Fault::CutClient);
+        let result = sending.await;
+        assert_eq!(
+            result.map_or_else(|it| it.reason().get(), |_| 0),
+            reason,
+            "{case}"
+        );
+    }
+    assert_eq!(site.nodes.depth(1, "NP").await, 3);
+}
+
+#[tokio::test]
+async fn regression_a_durable_subscription_is_refused_where_the_next_connection_may_reach_another()
+{
+    let site = Site::start(2).await;
+    let mut entries = vec![entry("ANY", &site.target(1)), entry("", &site.target(1))];
+    site.write_table(&entries);
+    let subscribe = "sub news/# --durable archive --wait 1ms";
+    let advice = "name the queue manager, such as QM1, or use a uniform cluster";
+    assert_has(&site.run(&format!("{subscribe} -m *ANY"), 1).1, advice);
+    site.run("sub news/# --wait 1ms -m *ANY", 4);
+    site.run(subscribe, 4);
+    entries.push(entry("", &site.target(2)));
+    site.write_table(&entries);
+    assert_has(&site.run(subscribe, 1).1, advice);
+}
+
+#[tokio::test]
 async fn a_lost_commit_is_settled_by_its_id() {
     let (site, relay, connection) = relayed().await;
     let direct = site.nodes.client(1).await.with_timeout(None);

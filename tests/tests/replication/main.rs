@@ -11,6 +11,7 @@ mod failover;
 mod full_journal;
 mod load_balancer;
 mod manual;
+mod names;
 mod operations;
 mod readiness;
 mod repair;

@@ -88,8 +88,9 @@ fn idle_disk(binary: &Path, directory: &Path, plan: &Plan) -> Result<Value, Stri
         document[when] = json!({ "single": single, "replica": replica });
     };
     show("when new");
-    for (node, _) in qmgrs {
-        nodes.servers()[node].bench("LOAD", 400_000 / plan.shorter, &["putget", "--verify"])?;
+    for (node, qmgr) in qmgrs {
+        let load = ["putget", "--verify", "-m", qmgr];
+        nodes.servers()[node].bench("LOAD", 400_000 / plan.shorter, &load)?;
     }
     show("after put and get");
     std::thread::sleep(SETTLING);

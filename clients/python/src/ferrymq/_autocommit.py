@@ -40,8 +40,6 @@ _CLOSED = (Reason.HCONN_ERROR, Reason.HOBJ_ERROR)
 class Autocommit:
     """The puts and gets of a connection."""
 
-    pins_queue_manager = False
-
     def __init__(self, link: Link) -> None:
         self._link = link
         self._unseen = Unseen(link, functools.partial(self.put, cleanup=True))
@@ -53,7 +51,7 @@ class Autocommit:
             with await session.gate.enter("call"):
                 call = await put.call(session)
                 unit_id = call.put.put.unit_of_work_id = new_unit_id()
-                answer = await link.make_final(session, call, unit_id, persistent=put.persistent)
+                answer = await link.make_final(session, call, unit_id, put)
                 session.gate.note_put(call.put.put.message.descriptor, answer)
             return answer
 

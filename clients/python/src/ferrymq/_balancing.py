@@ -141,7 +141,7 @@ class Balancer:
                 raise DeclinedError(obstacle)
             # The target itself refuses a durable subscription that it does not have.
             follows = cause.is_of_requester and not self._leaves_replies
-            if cause.is_on(self._session) and not (follows or cause.pins_queue_manager):
+            if cause.is_on(self._session) and not (follows or cause.is_durable):
                 raise DeclinedError(obstacle)
 
 

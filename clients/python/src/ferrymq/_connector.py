@@ -93,6 +93,7 @@ class Connector:
         self._definitions = definitions
         self._learned: dict[str, Channel] = {}
         """Members of a uniform cluster that the definitions lack. They are tried last."""
+        self._has_alternatives = False
 
     def on(self, host: Host) -> Connector:
         connector = Connector(host, self.settings, self._definitions)
@@ -164,13 +165,14 @@ class Connector:
         listed = await self._channels(self.settings.queue_manager)
         candidates = _candidates(itertools.chain(listed, [*self._learned.values()]), lost, same)
         first_two = list(itertools.islice(candidates, 2))
+        self._has_alternatives = len(first_two) > 1
         attempts: dict[Task[Transport], str] = {}
         try:
             for channel, address in itertools.chain(first_two, candidates):
                 timeout = deadline.remaining(self.settings.connect_timeout)
                 if attempts and not timeout:
                     break
-                silence_max = self._silence_max(channel, has_alternatives=len(first_two) > 1)
+                silence_max = self._silence_max(channel)
                 task = self._host.spawn(self._try(channel, address, wanted, timeout, silence_max))
                 attempts[task] = str(address or channel.name)
                 if not task.done:
@@ -251,8 +253,17 @@ class Connector:
         timeout: float,
         silence_max: float,
     ) -> Work[Transport]:
-        host, settings = self._host, self.settings
-        return Transport.open(host, settings, channel, address, name, timeout, silence_max)
+        host, settings, group = self._host, self.settings, self._group()
+        return Transport.open(
+            host, settings, channel, address, name, timeout, silence_max, group=group
+        )
+
+    def _group(self) -> str:
+        """The group that the client asked for; `*` if it has no name and several addresses."""
+        asked = self.settings.queue_manager
+        if asked in ("", "*"):
+            return "*" if self._has_alternatives else ""
+        return "" if required_name(asked) else asked
 
     async def _diagnose(self, channel: Channel, name: str, error: MQError, timeout: float) -> None:
         """Raise a standby's 2543 with the cause, if a connection to the active replica fails."""
@@ -269,10 +280,10 @@ class Connector:
     def _short_silence(self) -> float:
         return self.settings.heartbeat_timeout or _FAILOVER_SILENCE_SECONDS
 
-    def _silence_max(self, channel: Channel, *, has_alternatives: bool) -> float:
+    def _silence_max(self, channel: Channel) -> float:
         """Leaving a slow node early helps only if another queue manager may take over."""
-        named = required_name(self.settings.queue_manager)
-        if has_alternatives and not named and reconnect_mode(self.settings, channel) == "yes":
+        may_leave = self._has_alternatives and not required_name(self.settings.queue_manager)
+        if may_leave and reconnect_mode(self.settings, channel) == "yes":
             return self._short_silence()
         return self.settings.heartbeat_timeout or _PINNED_SILENCE_SECONDS
 

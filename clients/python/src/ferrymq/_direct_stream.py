@@ -28,7 +28,7 @@ class DirectStream:
         self,
         channel: Any,
         method: str,
-        metadata: tuple[tuple[str, str], ...],
+        metadata: tuple[tuple[str, str | bytes], ...],
         receive: Callable[[bytes], None],
         ended: Future[None],
     ) -> None:

@@ -35,8 +35,6 @@ def _closed_error() -> MQError:
 class Feed:
     """With a prefetch of 1 it asks for a message only in a receive, and holds none between."""
 
-    pins_queue_manager = False
-
     def __init__(
         self,
         link: Link,

@@ -43,7 +43,7 @@ def _obstacle(call: pb.OpenCall) -> balancing.Obstacle | None:
 class Handle(ABC, Generic[_State]):
     """An object at the queue manager that is opened again on each new session."""
 
-    pins_queue_manager = False
+    is_durable = False
 
     def __init__(self, link: Link, obstacle: balancing.Obstacle | None) -> None:
         """`obstacle` is why the object would not be the same on another queue manager."""
@@ -157,6 +157,11 @@ class QueueHandle(Handle[pb.OpenAnswer]):
         return self._call.dynamic_queue or self._call.queue
 
     @property
+    def destination(self) -> pb.PutRequest:
+        """Where its puts go."""
+        return pb.PutRequest(queue=self.name, object_queue_manager=self._call.object_queue_manager)
+
+    @property
     def is_temporary(self) -> bool:
         return self._definition_type == _MQQDT_TEMPORARY_DYNAMIC
 
@@ -237,8 +242,7 @@ class SubscriptionHandle(Handle[pb.SubscribeAnswer]):
     def __init__(self, link: Link, call: pb.SubscribeCall) -> None:
         super().__init__(link, balancing.OBSTACLE_SUBSCRIPTION)
         self._call = call
-        # Its publications wait at one queue manager: moving on would abandon them.
-        self.pins_queue_manager = call.durable
+        self.is_durable = call.durable
 
     async def number(self, session: Session) -> int:
         return (await self.on(session)).queue_handle

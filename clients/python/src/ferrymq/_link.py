@@ -28,6 +28,7 @@ from .v1 import messaging_pb2 as pb
 
 if TYPE_CHECKING:
     from ._handles import Handle
+    from ._requests import Put
 
 STALE_SESSION_SECONDS = 60.0
 """A node drops a silent client after 40 s. Until then the old session holds its objects."""
@@ -43,9 +44,6 @@ _log = logging.getLogger("ferrymq")
 
 class Resource(Protocol):
     """Something that a connection restores after a reconnect, and closes with itself."""
-
-    @property
-    def pins_queue_manager(self) -> bool: ...
 
     async def restore(self, session: Session) -> object: ...
 
@@ -151,13 +149,14 @@ class Link:
                     raise
 
     async def make_final(
-        self, session: Session, call: pb.SessionCall, unit_id: bytes, *, persistent: bool = True
+        self, session: Session, call: pb.SessionCall, unit_id: bytes, put: Put | None = None
     ) -> pb.PutResponse:
         """Send a put or commit. `ConnectionLostError` means that it will never take effect."""
         sent_at = uptime()
 
         def inquiry() -> Inquiry:
-            return Inquiry(self._connector, session.transport, unit_id, sent_at, persistent)
+            lost_put = put.description() if put else None
+            return Inquiry(self._connector, session.transport, unit_id, sent_at, lost_put)
 
         try:
             with session.gate.ticket("call"):
@@ -291,9 +290,7 @@ class Link:
         self._cleanups.cancel(_closed_error)
 
     def _mode(self) -> Reconnect:
-        mode = reconnect_mode(self.settings, self.session.transport.channel)
-        pinned = any(resource.pins_queue_manager for resource in self._resources)
-        return "queue_manager" if mode == "yes" and pinned else mode
+        return reconnect_mode(self.settings, self.session.transport.channel)
 
     def _in_doubt_timeout(self) -> float:
         if self.settings.in_doubt_timeout:
@@ -379,8 +376,9 @@ class Link:
             await self._pause()
         while self._recover_until.remaining():
             self._hurry = Future()
+            lost, same = self.session.transport, self._mode() == "queue_manager"
             try:
-                transport = await self._connect_again()
+                transport = await self._connector.connect(self._recover_until, lost, same=same)
             except ConnectError as error:
                 self._last_attempt = error
                 if not is_transient(error):
@@ -390,25 +388,6 @@ class Link:
             else:
                 await self._restore(self.new_session(transport))
                 return
-
-    async def _connect_again(self) -> Transport:
-        lost, same = self.session.transport, self._mode() == "queue_manager"
-        try:
-            return await self._connector.connect(self._recover_until, lost, same=same)
-        except ConnectError:
-            if same and self.session.movable and (lost_id := lost.identity.queue_manager_id):
-                # Only after a hand-over, which moves subscriptions, do others answer for its id.
-                with contextlib.suppress(MQError), contextlib.ExitStack() as cleanup:
-                    other = await self._connector.connect(self._recover_until)
-                    cleanup.callback(other.close)
-                    request = pb.ResolveUnitOfWorkRequest(
-                        unit_of_work_id=os.urandom(16), queue_manager_id=lost_id
-                    )
-                    response, timeout = pb.ResolveUnitOfWorkResponse, self.settings.connect_timeout
-                    await other.call("ResolveUnitOfWork", request, response, timeout)
-                    cleanup.pop_all()
-                    return other
-            raise
 
     async def _pause(self) -> None:
         """A new call shortens a long pause, so that it need not wait for a node that is back."""

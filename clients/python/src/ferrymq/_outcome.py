@@ -21,7 +21,8 @@ class Inquiry:
     """The connection on which the work was sent."""
     unit_id: bytes
     sent_at: float
-    persistent: bool
+    put: pb.PutRequest | None
+    """The destination and persistence of a put; None for a commit."""
 
     def __call__(self, timeout: float) -> bool:
         """For `InDoubtError.resolve`, which must work after the connection has closed."""
@@ -45,8 +46,10 @@ class Inquiry:
                         ) from error
         except Interrupted as interruption:
             raise self.unanswered() from interruption.error
-        # A restart forgets non-persistent work, which then reads as backed out.
-        backed_out = self.persistent and outcome.state == pb.UNIT_OF_WORK_STATE_BACKED_OUT
+        # A restart forgets a non-persistent put, which nodes up to 0.3 then report as backed out.
+        persistence = self.put.message.descriptor.persistence if self.put else None
+        is_stored = persistence != pb.PERSISTENCE_NON_PERSISTENT
+        backed_out = is_stored and outcome.state == pb.UNIT_OF_WORK_STATE_BACKED_OUT
         if backed_out or outcome.state == pb.UNIT_OF_WORK_STATE_COMMITTED:
             return outcome
         raise self.doubt("has no record of it; check at the receiver before repeating it")
@@ -80,4 +83,5 @@ class Inquiry:
             )
             response = pb.ResolveUnitOfWorkResponse
             timeout = self.connector.settings.connect_timeout
-            return await new.call("ResolveUnitOfWork", request, response, timeout)
+            headers = (("ferrymq-lost-put-bin", self.put.SerializeToString()),) if self.put else ()
+            return await new.call("ResolveUnitOfWork", request, response, timeout, headers=headers)

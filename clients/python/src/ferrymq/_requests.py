@@ -30,11 +30,8 @@ class Put:
         self._request = request = self._call.put.put
         if isinstance(message, pb.Message):
             request.message.CopyFrom(message)
-            self.persistent = message.descriptor.persistence != pb.PERSISTENCE_NON_PERSISTENT
         else:
-            message = as_message(message)
-            write_wire(message, request.message)
-            self.persistent = message.persistent is None or message.persistent
+            write_wire(as_message(message), request.message)
         if delay != 0:
             request.delivery_delay_ms = milliseconds("delay", delay)
         self._handle: QueueHandle | None = None
@@ -62,6 +59,19 @@ class Put:
         """Send it only once `replies` is open: a lost session may still own that queue."""
         self._replies = replies
         return self
+
+    def description(self) -> pb.PutRequest:
+        """What decides its persistence: the destination, and the message's own option."""
+        put = self._request
+        described = pb.PutRequest(
+            queue=put.queue,
+            object_queue_manager=put.object_queue_manager,
+            topic_string=put.topic_string,
+        )
+        if self._handle:
+            described = self._handle.destination
+        described.message.descriptor.persistence = put.message.descriptor.persistence
+        return described
 
     async def call(self, session: Session) -> pb.SessionCall:
         if self._replies:

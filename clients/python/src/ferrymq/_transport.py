@@ -63,11 +63,14 @@ class Transport:
         name: str,
         timeout: float,
         silence_max: float,
+        *,
+        group: str,
     ) -> Transport:
         """Connect for queue manager `name` (blank: any), or raise `MQError`."""
         metadata = {
             "ferrymq-channel": channel.name,
             "ferrymq-queue-manager": name,
+            "ferrymq-group": group,
             "ferrymq-app-name": re.sub(r"[^ -~]", "?", settings.application)[:28].strip(),
             "ferrymq-receive-max": str(_RECEIVE_BYTES_MAX),
             "ferrymq-chunks": "false",
@@ -145,10 +148,12 @@ class Transport:
         response: type[_Response],
         timeout: float,
         service: str = _SERVICE,
+        *,
+        headers: Metadata = (),
     ) -> _Response:
         if not self._closed.done:
             data = request.SerializeToString()
-            answer = self.wire.call(service + method, data, timeout, self._headers())
+            answer = self.wire.call(service + method, data, timeout, self._headers() + headers)
             await wait(answer, self._closed)
         if self._closed.done:
             raise MQError(Reason.CONNECTION_BROKEN, "the connection was closed")

@@ -17,7 +17,7 @@ from ._tasks import Callback, Future, Host
 from .errors import MQError, Reason
 
 Options = list[tuple[str, int | str]]
-Metadata = tuple[tuple[str, str], ...]
+Metadata = tuple[tuple[str, str | bytes], ...]
 
 _FORK_SUPPORT = "GRPC_ENABLE_FORK_SUPPORT"
 _aio_users: set[int] = set()

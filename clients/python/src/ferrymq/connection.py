@@ -156,8 +156,8 @@ class Connection(Operations, BaseConnection, Closing):
     ) -> Subscription:
         """Subscribe to a topic string, which may have the wildcards `#` and `+`.
 
-        `durable_name` creates or resumes a durable subscription. While one is open, the connection
-        reconnects only to the same queue manager. `retained=False` skips retained publications.
+        `durable_name` creates or resumes a durable subscription. That needs a named queue manager
+        or a uniform cluster (2436). `retained=False` skips retained publications.
         """
         call = _requests.subscribe_call(topic, durable_name, selector, retained)
         subscription = Subscription(

@@ -319,7 +319,8 @@ impl Connection {
     /// Subscribes to topics. `MQSUB`.
     ///
     /// # Errors
-    /// As [`Session::subscribe`](crate::Session::subscribe); the error that closed the connection.
+    /// As [`Session::subscribe`](crate::Session::subscribe); 2436 for a durable subscription through a group that is no uniform
+    /// cluster; the error that closed the connection.
     pub async fn subscribe(
         &self,
         subscribe: SubscribeCall,
@@ -494,6 +495,25 @@ impl QueueHandle {
                         .await?;
                 }
             }
+        }
+    }
+
+    /// Where its puts go.
+    pub(super) fn destination(&self) -> PutRequest {
+        let Definition::Queue(open) = &self.object.definition else {
+            return PutRequest::default();
+        };
+        let is_dynamic = !open.dynamic_queue.is_empty();
+        PutRequest {
+            queue: if is_dynamic {
+                self.name()
+            } else {
+                open.queue.clone()
+            },
+            object_queue_manager: open.object_queue_manager.clone(),
+            topic_object: open.topic_object.clone(),
+            topic_string: open.topic_string.clone(),
+            ..PutRequest::default()
         }
     }
 

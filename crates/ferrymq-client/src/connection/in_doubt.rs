@@ -14,8 +14,8 @@ use ferrymq_proto::v1::{
 };
 use ferrymq_types::{ReasonCode, UnitOfWorkId};
 
-use super::Connection;
 use super::backoff::Backoff;
+use super::{Connection, QueueHandle};
 use crate::{Candidate, Client, ClientError, ConnectionError, Connector, lock};
 
 /// The default wait when the application could go on: enough to ask a node that is still up.
@@ -135,6 +135,8 @@ pub struct InDoubt {
     sent: (Instant, SystemTime),
     /// A non-persistent put. A restart erases its outcome, even if the message was delivered.
     volatile: bool,
+    /// Of a put that leaves its persistence to `DEFPSIST`, which only the queue manager knows.
+    destination: Option<Box<PutRequest>>,
     cause: Option<String>,
     message: Option<Box<Message>>,
 }
@@ -147,6 +149,7 @@ impl InDoubt {
             origin: origin.clone(),
             sent: (Instant::now(), SystemTime::now()),
             volatile: false,
+            destination: None,
             cause: None,
             message: None,
         }
@@ -155,16 +158,23 @@ impl InDoubt {
     pub(super) fn of_put(put: &PutRequest, origin: &Arc<Origin>) -> Self {
         // The queue manager refuses an id of the wrong length.
         let id = UnitOfWorkId::from_slice(&put.unit_of_work_id).unwrap_or_default();
-        let descriptor = put
-            .message
-            .as_ref()
-            .and_then(|message| message.descriptor.as_ref());
-        let volatile = descriptor
-            .is_some_and(|descriptor| descriptor.persistence() == Persistence::NonPersistent);
-        Self {
-            volatile,
-            ..Self::new(id, origin)
-        }
+        Self::new(id, origin)
+    }
+
+    /// Notes what decides the persistence of a put, and so whether the lack of a record proves that it did not happen.
+    pub(super) fn describe_put(&mut self, put: &PutRequest, handle: Option<&QueueHandle>) {
+        let descriptor = put.message.as_ref().and_then(|it| it.descriptor.as_ref());
+        let persistence = descriptor.map(|it| it.persistence()).unwrap_or_default();
+        self.volatile = persistence == Persistence::NonPersistent;
+        let named = || PutRequest {
+            queue: put.queue.clone(),
+            object_queue_manager: put.object_queue_manager.clone(),
+            topic_object: put.topic_object.clone(),
+            topic_string: put.topic_string.clone(),
+            ..PutRequest::default()
+        };
+        self.destination = (persistence == Persistence::Unspecified)
+            .then(|| Box::new(handle.map_or_else(named, QueueHandle::destination)));
     }
 
     pub(super) fn attach(&mut self, message: Message) {
@@ -324,6 +334,7 @@ impl InDoubt {
             unit_of_work_id: Bytes::copy_from_slice(self.id.as_bytes()),
             age_ms: u64::try_from(self.age().as_millis()).unwrap_or(u64::MAX),
         };
+        let client = client.clone().with_lost_put(self.destination.as_deref());
         let answer = client.resolve_unit_of_work(request).await?;
         Ok(match answer.state() {
             UnitOfWorkState::Committed => Some(Outcome::Committed {

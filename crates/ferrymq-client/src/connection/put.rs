@@ -183,7 +183,8 @@ impl Connection {
             }
         }
         let mut waiting_since = Instant::now();
-        for (index, put, doubt) in lost {
+        for (index, put, mut doubt) in lost {
+            doubt.describe_put(&put, queue);
             let timeout = link
                 .origin()
                 .in_doubt_timeout()

@@ -403,7 +403,13 @@ impl Connector {
                 .await?
             }
         };
-        let introduction = Introduction::new(channel, options.application.as_deref());
+        let group = match &options.queue_manager {
+            QueueManagerSelector::Named(_) => None,
+            QueueManagerSelector::Any if !candidate.has_alternatives => None,
+            group => Some(group.to_string()),
+        };
+        let introduction =
+            Introduction::new(channel, options.application.as_deref()).of_group(group.as_deref());
         let client = Client::over(transport, introduction, None).with_queue_manager(name);
         match &options.credentials {
             Some(credentials) => client

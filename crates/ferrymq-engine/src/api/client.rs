@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_types::{
-    ChannelName, MessageId, QueueManagerName, QueueName, Sequence, Subscriber, Timestamp,
-    UnitOfWorkId, UnitOfWorkRow,
+    ChannelName, MessageId, Persistence, QueueManagerName, QueueName, Sequence, Subscriber,
+    Timestamp, UnitOfWorkId, UnitOfWorkRow,
 };
 
 use super::back_out_cause::BackOutCause;
@@ -141,6 +141,8 @@ pub enum ClientRequest {
         /// The unit of work.
         id: UnitOfWorkId,
     },
+    /// The persistence of a put to this name that states none. Reply: [`ClientReply::Persistence`].
+    DefaultPersistence(Box<super::Object>),
     /// Make an outcome final: unless it has committed, the unit of work is backed out and its id is refused from now on.
     /// Reply: [`crate::Reply::UnitOfWork`], without a row if outcomes of that age are no longer kept.
     Resolve {
@@ -284,6 +286,8 @@ pub enum ClientReply {
     BackedOut(Vec<BackoutResult>),
     /// The unit of work is open.
     Open,
+    /// `None` if the name leads nowhere, or to instances that differ.
+    Persistence(Option<Persistence>),
     /// Ids of outcomes that an older release stored.
     UnscopedIds(BTreeSet<UnitOfWorkId>),
     /// The terms of a durable JMS subscription.

@@ -589,6 +589,13 @@ impl Engine {
                 backout_handler!(self).fence(step, id, age);
                 Ok(self.journal.get_unit_of_work(id))
             }
+            ClientRequest::DefaultPersistence(object) => {
+                let found = publish_handler!(self).default_persistence(&object);
+                Ok((
+                    Position::ZERO,
+                    Reply::Client(ClientReply::Persistence(found)),
+                ))
+            }
             ClientRequest::Closing => {
                 self.transactions.note_orderly_close(connection);
                 self.journal.note_orderly_close(connection);

@@ -90,9 +90,9 @@ impl Gate {
             .collect()
     }
 
-    /// Applies `CERTLABL` and `SSLCIPH` to a handshake on `port`. The peer has named no queue manager yet, so they are the default one's.
+    /// Applies `CERTLABL` and `SSLCIPH` to a handshake on `port`. The peer has named no queue manager yet, so they are those of the node's own.
     pub(super) fn adapt_handshake(&self, port: u16, options: &mut HandshakeOptions) {
-        let Some(objects) = self.queue_manager(None) else {
+        let Some(objects) = self.defined(self.replication.host().for_group()) else {
             return;
         };
         let local = self
@@ -159,7 +159,13 @@ impl Gate {
             application: &request.container_id,
         };
         let name = name.ok_or_else(|| {
-            try_again("this node has no default queue manager; name one as the virtual host, as in amqp.vhost=QM1")
+            let host = self.replication.host();
+            let text = host.name_needed() + " as the virtual host, as in amqp.vhost=QM1";
+            if host.hosted().len() > 1 {
+                Error::from_reason(ReasonCode::Q_MGR_NAME_ERROR, &text)
+            } else {
+                try_again(&text)
+            }
         })?;
         let refusal = |error| self.refusal(peer, call, request, &name, &error);
         let admitted = self
@@ -167,7 +173,13 @@ impl Gate {
             .admit(name.as_str(), arrival)
             .map_err(refusal);
         call.wait_before_answer().await;
-        let admitted = admitted?;
+        let mut admitted = admitted?;
+        // After a redirect the virtual host is a name, so the Java library sends its group separately.
+        let group = request.hostname.as_deref().filter(|it| is_group(it));
+        admitted.group = request
+            .property("ferrymq.group")
+            .or(group)
+            .map(str::to_owned);
         let settings = Settings::of(&admitted, call);
         Ok(Admission {
             caller: self.applications.connect(admitted).await.map_err(refusal)?,
@@ -179,27 +191,22 @@ impl Gate {
         })
     }
 
-    /// The one that the virtual host names, or else the node's first: most clients send the host of their URL.
+    /// The one that the virtual host names. Any other virtual host counts as no name, because most clients send the host of their URL.
     pub(super) fn queue_manager(&self, virtual_host: Option<&str>) -> Option<Arc<QueueManager>> {
-        let host = self.replication.host();
-        let definitions = host.metadata().definitions();
-        let find = |name: &str| {
-            definitions
-                .queue_managers
-                .get(&QueueManagerName::new(name).ok()?)
-                .cloned()
-        };
-        virtual_host
-            .and_then(find)
-            .or_else(|| match host.own_queue_managers().first() {
-                Some(first) => find(first.as_str()),
-                None => self
-                    .replication
-                    .queue_managers()
-                    .present()
-                    .into_iter()
-                    .next(),
+        let (host, given) = (self.replication.host(), virtual_host.unwrap_or_default());
+        let named = self.defined(QueueManagerName::new(given).ok());
+        named.or_else(|| {
+            self.defined(if is_group(given) {
+                host.for_group()
+            } else {
+                host.resolve_name("")
             })
+        })
+    }
+
+    fn defined(&self, name: Option<QueueManagerName>) -> Option<Arc<QueueManager>> {
+        let definitions = self.replication.host().metadata().definitions();
+        definitions.queue_managers.get(&name?).cloned()
     }
 
     /// Refuses a virtual host that, but for its case, names a uniform cluster, or another queue manager than the `chosen` one.
@@ -329,6 +336,10 @@ impl Gate {
             Err(refusal) => try_again(error_of(&refusal).description()),
         }
     }
+}
+
+fn is_group(virtual_host: &str) -> bool {
+    virtual_host.starts_with('*') && virtual_host != "*"
 }
 
 impl Settings {

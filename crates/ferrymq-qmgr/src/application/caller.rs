@@ -36,6 +36,8 @@ const UNSETTLED_MAX: u32 = 10_000;
 pub(crate) struct Caller {
     pub(super) connection: Connection,
     pub(super) client: Client,
+    /// See [`super::Admitted::group`].
+    pub(super) group: Option<String>,
     pub(super) unit_ids: UnitIds,
     pub(super) ownership: Ownership,
     pub(super) option_names: &'static OptionNames,
@@ -335,6 +337,7 @@ impl Caller {
             (call.resume, Authority::Resume),
         ]);
         self.may_topic(text("TOPICOBJ"), text("TOPICSTR"), &wanted)?;
+        self.check_group(call.durable)?;
         if call.attributes.get("DEST").is_some() {
             let queue = object_name(text("DEST"), text("DESTQMGR"))?;
             self.may_open(&queue, &[Authority::Put])?;

@@ -3,10 +3,14 @@
 use std::time::Duration;
 
 use ferrymq_authority::admit_topics;
-use ferrymq_engine::{Context, Failure, Object, PutDone, Reply, Request};
+use ferrymq_engine::{
+    ClientReply, ClientRequest, Context, Failure, Object, PutDone, Reply, Request,
+};
 use ferrymq_objects::Authority;
 use ferrymq_proto::status::CallError;
-use ferrymq_types::{AccountingToken, ApplicationType, QueueName, ReasonCode, TopicString, rfh2};
+use ferrymq_types::{
+    AccountingToken, ApplicationType, Persistence, QueueName, ReasonCode, TopicString, rfh2,
+};
 
 use super::unit_ids::with_client_id;
 use super::{Caller, PutCall, failed, user_id};
@@ -52,6 +56,21 @@ impl Caller {
         match self.connection.ask(request).await.map_err(fail)? {
             Reply::Put(done) => Ok(done),
             _ => Err(fail(unexpected())),
+        }
+    }
+
+    /// Whether a put by name is persistent, by its own option or by `DEFPSIST`. False if its destination is unknown.
+    pub(crate) async fn is_persistent(&self, call: PutCall) -> Result<bool, CallError> {
+        let put = call.put;
+        if let Some(persistence) = put.persistence {
+            return Ok(persistence == Persistence::Persistent);
+        }
+        let request = Request::Client(ClientRequest::DefaultPersistence(Box::new(put.object)));
+        match self.connection.ask(request).await {
+            Ok(Reply::Client(ClientReply::Persistence(it))) => {
+                Ok(it == Some(Persistence::Persistent))
+            }
+            other => Err(self.error(other.err().unwrap_or_else(unexpected))),
         }
     }
 

@@ -7,7 +7,7 @@ use ferrymq_engine::{
     Subscribe, Subscribed, TopicReply, TopicRequest, jms_subscription_name, spans_cluster,
 };
 use ferrymq_objects::{AttributeValue, Attributes, Authority, KeptObject};
-use ferrymq_types::HomeKey;
+use ferrymq_types::{HomeKey, ReasonCode};
 
 use super::{Caller, selector};
 use crate::engine_thread::handle::unexpected;
@@ -36,6 +36,24 @@ impl Caller {
         drop(self.connection.start(request).await);
     }
 
+    /// Refuses a durable subscription if the caller's next connection may reach a queue manager that does not have it.
+    pub(super) fn check_group(&self, is_durable: bool) -> Result<(), Failure> {
+        let own = &self.definitions().attributes;
+        let route = match self.group.as_deref() {
+            _ if !is_durable || own.uniform_cluster().is_some() => return Ok(()),
+            None => return Ok(()),
+            // The addresses of a replicated queue manager lead to no other.
+            Some("*") if own.is_replicated() => return Ok(()),
+            Some("*") => "several addresses without a name".to_owned(),
+            Some(group) => format!("the group {group}"),
+        };
+        let text = format!(
+            "a durable subscription cannot use {route}, because the next connection may reach another queue manager; name the queue manager, such as {}, or use a uniform cluster",
+            own.name
+        );
+        Err(Failure::from(ReasonCode::DURABILITY_NOT_ALLOWED).explained(&text))
+    }
+
     /// Creates, resumes or joins a subscription, or replaces an unused one whose terms differ. Its queue is open for shared input.
     ///
     /// # Errors
@@ -49,6 +67,7 @@ impl Caller {
             None => &[Authority::Subscribe],
         };
         self.may_topic(&wanted.topic.object, &wanted.topic.string, authorities)?;
+        self.check_group(wanted.durable)?;
         selector(wanted.selector.trim())?;
         let name = wanted
             .name

@@ -184,7 +184,13 @@ impl Replication {
     pub(crate) fn queue_manager(&self, name: &str) -> Result<QueueManagerHandle, CallError> {
         let host = self.host();
         let unknown = || CallError::new(ReasonCode::Q_MGR_NAME_ERROR, None, None);
-        let name = host.resolve_name(name).ok_or_else(unknown)?;
+        let name = host.resolve_name(name).ok_or_else(|| match name {
+            "" => CallError {
+                text: host.name_needed(),
+                ..unknown()
+            },
+            _ => unknown(),
+        })?;
         if let Some(error) = self.not_active(&name) {
             return Err(error);
         }

@@ -186,6 +186,16 @@ impl Gateway {
         self.refuse_first(self.address_checks(from), from, interface)
     }
 
+    /// The queue manager for a request that names none.
+    ///
+    /// # Errors
+    /// Why the request needs a name, with the choices.
+    pub fn default_queue_manager(&self) -> Result<String, String> {
+        let host = &self.security.host;
+        let name = host.resolve_name("").ok_or_else(|| host.name_needed())?;
+        Ok(name.to_string())
+    }
+
     /// Whether the role `dlq-operator` covers the messages of this queue, by this node's definitions.
     #[must_use]
     pub fn is_dead_letter_queue(&self, queue_manager: &str, queue: &str) -> bool {

@@ -169,7 +169,13 @@ impl AdminService {
         {
             return Ok(Place::Here(local));
         }
-        let unknown = || unknown_queue_manager(name).to_status();
+        let unknown = || {
+            let mut error = unknown_queue_manager(name);
+            if name.is_empty() {
+                error.text = self.server.host().name_needed();
+            }
+            error.to_status()
+        };
         let name = QueueManagerName::new(name).map_err(|_| unknown())?;
         if self.server.host().is_replicated(&name) {
             return self.active_replica(&name);

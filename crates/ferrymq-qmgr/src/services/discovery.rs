@@ -29,9 +29,13 @@ impl DiscoveryService {
         DiscoveryServer::new(Self(replication.clone())).max_decoding_message_size(REQUEST_BYTES_MAX)
     }
 
-    fn queue_manager(&self, request: &v1::LocateRequest) -> Option<QueueManagerName> {
-        if !request.queue_manager.is_empty() || request.channel.is_empty() {
+    fn queue_manager(&self, whole: &Request<v1::LocateRequest>) -> Option<QueueManagerName> {
+        let request = whole.get_ref();
+        if !request.queue_manager.is_empty() {
             return self.0.host().resolve_name(&request.queue_manager);
+        }
+        if request.channel.is_empty() {
+            return super::messaging::default_name(self.0.host(), whole);
         }
         let wish = if request.requester {
             Wish::Receive
@@ -49,8 +53,8 @@ impl Discovery for DiscoveryService {
         request: Request<v1::LocateRequest>,
     ) -> Result<Response<v1::LocateResponse>, Status> {
         let is_balanced = request.extensions().get::<Balanced>().is_some();
+        let name = self.queue_manager(&request);
         let (replication, request) = (&self.0, request.get_ref());
-        let name = self.queue_manager(request);
         let current = || {
             let name = name.as_ref()?;
             location(replication, name).or_else(|| {

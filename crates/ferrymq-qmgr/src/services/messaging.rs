@@ -13,12 +13,37 @@ mod topics;
 mod validation;
 
 use ferrymq_proto::status::CallError;
+use ferrymq_types::QueueManagerName;
 use tonic::Request;
 
+use crate::host::Host;
 use crate::security::{Arrival, Call};
 
 /// Metadata key of the queue manager that a client means.
 pub(super) const QUEUE_MANAGER_KEY: &str = "ferrymq-queue-manager";
+
+/// The group that a client has asked for, such as `*ANY`; `*` if it has no name and several addresses.
+fn group<T>(request: &Request<T>) -> Option<&str> {
+    request.metadata().get("ferrymq-group")?.to_str().ok()
+}
+
+/// The queue manager for a request that names none.
+pub(super) fn default_name<T>(host: &Host, request: &Request<T>) -> Option<QueueManagerName> {
+    host.resolve_name("").or_else(|| {
+        let (name, definitions) = (host.for_group()?, host.metadata().definitions());
+        if let Some(group) = group(request) {
+            return (group != "*").then_some(name);
+        }
+        // Clients up to 0.3 do not send their group, but the CLNTCONN definition of their channel shows it.
+        let channel = request.metadata().get("ferrymq-channel")?;
+        let all = &definitions.queue_managers;
+        let kept = all.get(&name)?.kept.values();
+        let mut entries = kept.filter(|it| channel == it.name.as_str());
+        let entry = entries.find_map(|it| it.client_connection())?;
+        let group = QueueManagerName::new(entry.queue_manager).ok()?;
+        (!all.contains_key(&group)).then_some(name)
+    })
+}
 
 /// What a request says about its application. The bindings listener has put the operating-system user into its extensions.
 pub(super) fn arrival<T>(request: &Request<T>) -> Result<Arrival<'_>, CallError> {

@@ -17,7 +17,7 @@ const LIMIT_MAX: u16 = 500;
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(super) struct Scope {
-    /// Any queue manager of the cluster. Default: the first of the node that is called.
+    /// Any queue manager of the cluster. Required if the node that is called has several.
     qmgr: Option<String>,
 }
 
@@ -108,7 +108,8 @@ impl<S: Sync, T: DeserializeOwned> FromRequestParts<S> for Call<T> {
             .collect();
         let qmgr = parse::<Scope>(query)?
             .qmgr
-            .unwrap_or_else(|| caller.app.site.queue_manager.clone());
+            .map_or_else(|| caller.app.node.default_queue_manager(), Ok)
+            .map_err(|why| Error::invalid(format!("{why} with ?qmgr=NAME")))?;
         if qmgr.is_empty() {
             return Err(Error::invalid("qmgr must not be empty"));
         }

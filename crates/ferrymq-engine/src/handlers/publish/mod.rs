@@ -5,8 +5,8 @@ mod copies;
 mod fan_out;
 
 use ferrymq_types::{
-    CorrelationId, Message, MessageDescriptor, MessageId, Position, Properties, Property,
-    ReasonCode, UnitOfWorkId, UnitOfWorkOutcome, UnitOfWorkRow,
+    CorrelationId, Message, MessageDescriptor, MessageId, Persistence, Position, Properties,
+    Property, ReasonCode, UnitOfWorkId, UnitOfWorkOutcome, UnitOfWorkRow,
 };
 
 use super::handler;
@@ -19,11 +19,12 @@ use crate::connections::Connections;
 use crate::dead_letters::DeadLetters;
 use crate::handlers::commit::{CommitRecord, commit_handler};
 use crate::handlers::put::set_context;
+use crate::handlers::routing::routing_handler;
 use crate::jobs::Jobs;
 use crate::journal::Journal;
 use crate::queues::Queues;
 use crate::routes::Routes;
-use crate::topics::{PublishedTo, Topics};
+use crate::topics::{PublishedTo, Topics, resolve_topic, topic_of_alias};
 use crate::transactions::Transactions;
 use copies::PUBLICATION_PROPERTIES;
 
@@ -149,6 +150,19 @@ impl PublishHandler<'_> {
         let descriptor = &publication.message.descriptor;
         let done = self.published(descriptor, descriptor.message_id, warning);
         Ok((position, Reply::Put(done)))
+    }
+
+    /// `DEFPSIST` of a topic or queue, as a put finds it.
+    pub(crate) fn default_persistence(&mut self, object: &Object) -> Option<Persistence> {
+        let topic = match object {
+            Object::Handle(_) => return None,
+            Object::Topic(name) => resolve_topic(self.catalog, name).ok()?,
+            Object::Named(name) => match topic_of_alias(self.catalog, name).ok()? {
+                Some(to) => to.topic,
+                None => return routing_handler!(self).default_persistence(name),
+            },
+        };
+        Some(self.topics.attributes(topic.as_str()).default_persistence)
     }
 
     /// What a publisher is answered: there is no queue that its message went to.

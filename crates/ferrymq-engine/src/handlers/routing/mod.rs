@@ -193,6 +193,20 @@ impl RoutingHandler<'_> {
         })
     }
 
+    /// The persistence with which a put that states none is stored, unless the instances of a cluster queue differ in it.
+    pub(crate) fn default_persistence(&mut self, name: &ObjectName) -> Option<Persistence> {
+        let qmgr = std::sync::Arc::clone(self.catalog.qmgr());
+        let route = self.resolve_route(&qmgr, name, &Wish::default()).ok()?;
+        if route.queue.definition_type == DefinitionType::TemporaryDynamic {
+            return Some(Persistence::NonPersistent);
+        }
+        let mut instances = qmgr.clusters.queues.get(&name.queue).into_iter().flatten();
+        let found = route.default_persistence;
+        instances
+            .all(|it| it.definition.base().default_persistence == found)
+            .then_some(found)
+    }
+
     /// The ordered queue here, if it is named at another member. All puts to it take the same way to its home.
     /// Before it has a home, a put goes to a member that was named, but not to one that workload balancing chose.
     fn ordered_queue<'a>(

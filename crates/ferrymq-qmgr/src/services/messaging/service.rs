@@ -14,7 +14,10 @@ use tonic::{Request, Response, Status, Streaming};
 use super::deadline::Deadline;
 use super::receive_limit::ReceiveLimit;
 use super::routes::describe;
-use super::{QUEUE_MANAGER_KEY, arrival, calls, channel_table, responses, session, validation};
+use super::{
+    QUEUE_MANAGER_KEY, arrival, calls, channel_table, default_name, group, responses, session,
+    validation,
+};
 use crate::application::{
     Admitted, Applications, Browser, Caller, OptionNames, SessionOptions, Wait,
 };
@@ -68,12 +71,20 @@ impl MessagingService {
             "" => field.trim_end_matches(' '),
             name => name,
         };
-        let admitted = arrival(request)
+        let default = name
+            .is_empty()
+            .then(|| default_name(self.replication.host(), request));
+        let default = default.flatten();
+        let name = default.as_ref().map_or(name, |it| it.as_str());
+        let mut admitted = arrival(request)
             .and_then(|arrival| self.applications.admit(name, arrival))
             .map_err(|error| match error.reason {
-                ReasonCode::Q_MGR_NAME_ERROR => validation::not_hosted(name).to_status(),
+                ReasonCode::Q_MGR_NAME_ERROR if !name.is_empty() => {
+                    validation::not_hosted(name).to_status()
+                }
                 _ => error.to_status(),
             })?;
+        admitted.group = group(request).map(str::to_owned);
         let serving = admitted.queue_manager.name();
         validation::queue_manager(field, serving).map_err(|why| *status(why, serving))?;
         Ok(admitted)
@@ -164,7 +175,7 @@ impl v1::messaging_server::Messaging for MessagingService {
         if !security::has_role(&self.security, &request) {
             let field = &request.get_ref().queue_manager;
             let mut admitted = self.admit(&request, field);
-            let hosted = self.replication.host().own_queue_managers();
+            let hosted = self.replication.host().hosted();
             if field.is_empty() && named_in_metadata(&request).is_empty() && hosted.len() > 1 {
                 for name in &hosted {
                     admitted = admitted.or_else(|_| self.admit(&request, name.as_str()));
@@ -250,9 +261,7 @@ impl v1::messaging_server::Messaging for MessagingService {
     ) -> Result<Response<Self::SessionStream>, Status> {
         let (metadata, extensions, mut frames) = request.into_parts();
         let request = Request::from_parts(metadata, extensions, ());
-        if !named_in_metadata(&request).is_empty()
-            || self.replication.host().own_queue_managers().len() <= 1
-        {
+        if !named_in_metadata(&request).is_empty() || self.replication.host().hosted().len() <= 1 {
             return Ok(Response::new(
                 self.start_session(&request, None, frames).await?,
             ));
@@ -289,8 +298,16 @@ impl v1::messaging_server::Messaging for MessagingService {
         let (caller, _) = self.connect(&request, &asked.queue_manager).await?;
         let id = validation::required_unit(&asked.unit_of_work_id).map_err(invalid(&caller))?;
         let age = Duration::from_millis(asked.age_ms);
+        let lost_put = calls::lost_put(request.metadata()).map_err(invalid(&caller))?;
         let outcome = caller.resolve(&asked.queue_manager_id, id, age).await;
-        let found = responses::outcome(outcome.map_err(refusal)?);
+        let mut found = responses::outcome(outcome.map_err(refusal)?);
+        if let Some(call) = lost_put
+            && found.state() == v1::UnitOfWorkState::BackedOut
+            && !caller.is_persistent(call).await.map_err(refusal)?
+        {
+            // It would have left no record that outlasts a restart.
+            found.set_state(v1::UnitOfWorkState::Unknown);
+        }
         Ok(Response::new(v1::ResolveUnitOfWorkResponse {
             state: found.state,
             message_id: found.message_id,

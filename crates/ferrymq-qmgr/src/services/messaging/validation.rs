@@ -9,7 +9,6 @@ use ferrymq_types::{
     MessageId, MessageType, Properties, QueueManagerName, QueueName, ReasonCode, UnitOfWorkId,
 };
 
-use super::QUEUE_MANAGER_KEY;
 use crate::application::failed;
 use crate::error::call_error_with;
 
@@ -150,9 +149,6 @@ pub(super) fn flag(
 pub(super) fn not_hosted(name: &str) -> CallError {
     let text = match QueueManagerName::new(name) {
         Ok(name) => format!("this node does not host queue manager {name}"),
-        Err(_) if name.is_empty() => format!(
-            "this node hosts several queue managers; name one in the metadata {QUEUE_MANAGER_KEY}"
-        ),
         Err(_) => "the queue manager name is not valid".to_owned(),
     };
     call_error_with(ReasonCode::Q_MGR_NAME_ERROR, text)

@@ -218,10 +218,11 @@ async fn browse(
     Ok(messages)
 }
 
-/// CURDEPTH of a queue of the only queue manager.
+/// CURDEPTH of a queue of the client's queue manager.
 async fn depth(client: &Client, queue: &str) -> Result<u64, Failure> {
     let display = format!("DISPLAY QSTATUS({queue}) CURDEPTH");
-    let answer = client.admin().run_mqsc("", &display).await?;
+    let name = client.queue_manager().unwrap_or_default();
+    let answer = client.admin().run_mqsc(name, &display).await?;
     let depth = answer
         .objects
         .first()

@@ -129,7 +129,8 @@ pub(super) async fn client(invocation: &mut Invocation, node: &Node) -> Result<C
 }
 
 async fn command(client: &Client, command: &str) -> Result<(), Failure> {
-    let answer = client.admin().run_mqsc("", command).await?;
+    let name = client.queue_manager().unwrap_or_default();
+    let answer = client.admin().run_mqsc(name, command).await?;
     if answer.completion_code == 0 {
         return Ok(());
     }

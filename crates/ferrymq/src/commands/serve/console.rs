@@ -192,6 +192,10 @@ impl Node for LocalNode {
         self.0.gateway.monitor()
     }
 
+    fn default_queue_manager(&self) -> Result<String, String> {
+        self.0.gateway.default_queue_manager()
+    }
+
     fn is_dead_letter_queue(&self, queue_manager: &str, queue: &str) -> bool {
         self.0.gateway.is_dead_letter_queue(queue_manager, queue)
     }

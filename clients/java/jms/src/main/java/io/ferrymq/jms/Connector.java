@@ -2,15 +2,10 @@ package io.ferrymq.jms;
 
 import jakarta.jms.InvalidClientIDException;
 import jakarta.jms.JMSException;
-import java.util.Collections;
-import java.util.HashMap;
-import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReference;
 import org.apache.qpid.jms.meta.JmsConnectionInfo;
-import org.apache.qpid.jms.meta.JmsConsumerId;
-import org.apache.qpid.jms.meta.JmsConsumerInfo;
 import org.apache.qpid.jms.provider.ProviderException;
 import org.apache.qpid.jms.provider.exceptions.ProviderConnectionSecurityException;
 import org.apache.qpid.jms.provider.exceptions.ProviderIOException;
@@ -29,8 +24,6 @@ final class Connector {
     /** Runs from the loss of a wire; null while there is one. */
     private Deadline outage;
     private String loggedCode;
-    /** The latest subscriber of each durable subscription that the connection has opened and not deleted. A closed one may be opened again. */
-    private final Map<String, JmsConsumerId> subscriptions = Collections.synchronizedMap(new HashMap<>());
 
     Connector(Settings settings, JmsConnectionInfo info) {
         this.settings = settings;
@@ -59,17 +52,6 @@ final class Connector {
             }
         }
         return current;
-    }
-
-    /** Only a uniform cluster shares subscriptions. Another queue manager of a group would create a second one, and strand the first. */
-    void noteDurableSubscriber(JmsConsumerInfo subscriber) {
-        subscriptions.put(subscriber.getSubscriptionName(), subscriber.getId());
-    }
-
-    /** Returns what to run once the subscription is gone. That has no effect if a subscriber has created it again meanwhile. */
-    Runnable beginUnsubscribe(String subscription) {
-        JmsConsumerId latest = subscriptions.get(subscription);
-        return () -> subscriptions.remove(subscription, latest);
     }
 
     void close() {
@@ -101,11 +83,6 @@ final class Connector {
         }
         boolean isPinned = settings.isXa() || "queueManager".equals(mode);
         Wire wire = attempt(new Dialer(settings, info, isPinned ? origin.name() : settings.virtualHost()), redirect, origin);
-        if (!isPinned && !subscriptions.isEmpty() && settings.virtualHost().startsWith("*") && !wire.origin().isSameQueueManagerOrCluster(origin)) {
-            wire.close();
-            isPinned = true;
-            wire = attempt(new Dialer(settings, info, origin.name()), null, origin);
-        }
         outage = null;
         if (isPinned && !wire.origin().id().equals(origin.id())) {
             wire.close();

@@ -40,6 +40,7 @@ final class Dialer {
     private final JmsConnectionInfo info;
     private final String virtualHost;
     private final Map<Route, JMSException> failures = new LinkedHashMap<>();
+    private boolean hasAlternatives;
 
     Dialer(Settings settings, JmsConnectionInfo info, String virtualHost) {
         this.settings = settings;
@@ -50,6 +51,7 @@ final class Dialer {
     /** Tries {@code first} before the others and {@code last} after them. Either may be null. */
     Wire dial(Route first, Route last) throws JMSException {
         List<Route> table = routes();
+        hasAlternatives = table.size() > 1;
         List<Route> routes = new ArrayList<>(table);
         if (last != null && !table.isEmpty()) {
             // A member of a uniform cluster need not be in the table.
@@ -164,6 +166,11 @@ final class Dialer {
             throw Reason.exception(Reason.SSL_INITIALIZATION_ERROR, "plain text is for loopback only; give the entry a cipherSpecification", null);
         }
         Map<String, Object> properties = new HashMap<>(Map.of("ferrymq.channel", channel.name()));
+        // By this the node knows that a durable subscriber's next connection may reach another queue manager.
+        String asked = settings.virtualHost();
+        if (asked.startsWith("*") && (asked.length() > 1 || hasAlternatives)) {
+            properties.put("ferrymq.group", asked);
+        }
         if (settings.isXa()) {
             properties.put("ferrymq.xa", "true");
         }

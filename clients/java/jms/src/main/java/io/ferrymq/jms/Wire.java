@@ -28,7 +28,6 @@ import org.apache.qpid.jms.provider.ProviderWrapper;
 import org.apache.qpid.jms.provider.WrappedAsyncResult;
 import org.apache.qpid.jms.provider.amqp.AmqpProvider;
 import org.apache.qpid.jms.provider.exceptions.ProviderIOException;
-import org.apache.qpid.jms.provider.exceptions.ProviderInvalidDestinationException;
 import org.apache.qpid.jms.provider.exceptions.ProviderTransactionRolledBackException;
 import org.apache.qpid.proton.amqp.Binary;
 import org.apache.qpid.proton.engine.Delivery;
@@ -106,9 +105,6 @@ final class Wire extends ProviderWrapper<AmqpProvider> {
         if (request instanceof ProviderFuture step) {
             restoring = step;
         }
-        if (resource instanceof JmsConsumerInfo consumer && consumer.isDurable()) {
-            connection.connector().noteDurableSubscriber(consumer);
-        }
         String subscription = resource instanceof JmsConsumerInfo consumer ? consumer.getSubscriptionName() : null;
         closedSubscribers.runAfter(subscription, result -> next.create(resource, result), new WrappedAsyncResult(request) {
             @Override
@@ -140,22 +136,7 @@ final class Wire extends ProviderWrapper<AmqpProvider> {
 
     @Override
     public void unsubscribe(String subscription, AsyncResult request) throws ProviderException {
-        Runnable noteGone = connection.connector().beginUnsubscribe(subscription);
-        closedSubscribers.runAfter(subscription, result -> next.unsubscribe(subscription, result), new WrappedAsyncResult(request) {
-            @Override
-            public void onSuccess() {
-                noteGone.run();
-                super.onSuccess();
-            }
-
-            @Override
-            public void onFailure(ProviderException result) {
-                if (result instanceof ProviderInvalidDestinationException) {
-                    noteGone.run();
-                }
-                super.onFailure(result);
-            }
-        });
+        closedSubscribers.runAfter(subscription, result -> next.unsubscribe(subscription, result), request);
     }
 
     @Override

@@ -11,11 +11,9 @@ import io.ferrymq.jms.FerryXAConnectionFactory;
 import jakarta.jms.Connection;
 import jakarta.jms.ConnectionFactory;
 import jakarta.jms.InvalidClientIDException;
-import jakarta.jms.InvalidDestinationException;
 import jakarta.jms.JMSContext;
 import jakarta.jms.JMSException;
 import jakarta.jms.JMSSecurityException;
-import jakarta.jms.MessageConsumer;
 import jakarta.jms.MessageProducer;
 import jakarta.jms.Session;
 import jakarta.jms.Topic;
@@ -196,44 +194,13 @@ class Connecting {
     }
 
     @Test
-    void regressionADurableSubscriberReturnsToItsQueueManagerOfAGroup() throws Exception {
-        try (Relay relay = new Relay(); Connection connection = Site.factory(Site.table(Site.entry(relay.address(), "")), "*QM1").createConnection()) {
+    void regressionADurableSubscriberOfAGroupIsRefused() throws Exception {
+        try (Connection connection = Site.factory(Site.CCDT, "*ANY").createConnection()) {
             Session session = connection.createSession();
-            Topic topic = session.createTopic("pinned");
-            MessageConsumer consumer = session.createSharedDurableConsumer(topic, "pinned");
-            connection.start();
-            relay.leadTo(Site.listener(2, "mq"));
-            relay.cutAndAwaitAttempt();
-            relay.leadTo(Site.listener(1, "mq"));
-            Site.put(topic, "for QM1's subscription");
-            assertEquals("for QM1's subscription", Site.text(consumer.receive(Site.PATIENCE)));
-        }
-    }
-
-    @Test
-    void regressionAConnectionMayLeaveItsQueueManagerOnceItsLastSubscriptionIsDeleted() throws Exception {
-        try (Relay relay = new Relay(); Connection connection = Site.factory(Site.table(Site.entry(relay.address(), "")), "*QM1").createConnection()) {
-            Session session = connection.createSession();
-            Topic topic = session.createTopic("released");
-            for (String name : List.of("deleted", "deleted elsewhere", "kept")) {
-                session.createSharedDurableConsumer(topic, name).close();
-            }
-            session.unsubscribe("deleted");
-            try (JMSContext other = Site.factory().createContext()) {
-                other.unsubscribe("deleted elsewhere");
-            }
-            assertThrows(InvalidDestinationException.class, () -> session.unsubscribe("deleted elsewhere"));
-            relay.leadTo(Site.listener(2, "mq"));
-            relay.cutAndAwaitAttempt();
-            relay.leadTo(Site.listener(1, "mq"));
-            // QM2 would not know it.
-            session.unsubscribe("kept");
-            relay.leadTo(Site.listener(2, "mq"));
-            relay.interrupt(connection);
-            session.createProducer(session.createQueue("ORDERS")).send(session.createTextMessage("at QM2"));
-            try (JMSContext second = Site.factory(Site.CCDT, "QM2").createContext()) {
-                assertEquals("at QM2", second.createConsumer(session.createQueue("ORDERS")).receiveBody(String.class, Site.PATIENCE));
-            }
+            Topic topic = session.createTopic("bills");
+            String refusal = assertThrows(JMSException.class, () -> session.createSharedDurableConsumer(topic, "billing")).getMessage();
+            assertTrue(refusal.startsWith("2436 ") && refusal.contains("or use a uniform cluster"), refusal);
+            session.createSharedConsumer(topic, "live").close();
         }
     }
 
