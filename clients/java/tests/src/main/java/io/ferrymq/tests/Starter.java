@@ -1,18 +1,29 @@
 package io.ferrymq.tests;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import com.atomikos.icatch.jta.UserTransactionManager;
+import com.atomikos.jms.AtomikosConnectionFactoryBean;
 import jakarta.jms.JMSException;
 import jakarta.jms.Message;
+import jakarta.jms.Queue;
 import java.nio.file.Path;
+import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.apache.qpid.jms.JmsQueue;
 import org.junit.jupiter.api.Test;
+import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
+import org.springframework.boot.jms.XAConnectionFactoryWrapper;
 import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.context.annotation.Bean;
 import org.springframework.jms.annotation.JmsListener;
 import org.springframework.jms.core.JmsTemplate;
+import org.springframework.transaction.jta.JtaTransactionManager;
 
-/** A Spring Boot application with nothing but the starter and its two properties. */
+/** Spring Boot applications with the starter. */
 class Starter {
     @EnableAutoConfiguration
     static class Shop {
@@ -31,6 +42,72 @@ class Starter {
                 assertEquals(2, dead.getIntProperty("JMS_FerryMQ_DeadLetterAttempts"));
             }
         }
+    }
+
+    /** Beside a JTA transaction manager, a listener forwards each order and then fails. */
+    @EnableAutoConfiguration
+    static class Forwarder {
+        static final AtomicInteger CALLS = new AtomicInteger();
+
+        @Autowired
+        private JmsTemplate template;
+
+        @Bean
+        static JtaTransactionManager transactionManager() {
+            UserTransactionManager atomikos = new UserTransactionManager();
+            return new JtaTransactionManager(atomikos, atomikos);
+        }
+
+        @JmsListener(destination = "${orders}")
+        void onOrder(String order) {
+            CALLS.incrementAndGet();
+            template.convertAndSend("FORWARDED", order);
+            throw new IllegalArgumentException("unknown article in " + order);
+        }
+    }
+
+    static class Enlisting {
+        @Bean
+        XAConnectionFactoryWrapper wrapper() {
+            return factory -> {
+                AtomikosConnectionFactoryBean pool = new AtomikosConnectionFactoryBean();
+                pool.setUniqueResourceName("starter");
+                pool.setXaConnectionFactory(factory);
+                pool.setMaxPoolSize(3);
+                return pool;
+            };
+        }
+    }
+
+    /** Returns the orders that were forwarded although their listener failed. */
+    private static List<String> failBesideJta(Class<?>... sources) throws Exception {
+        System.setProperty("com.atomikos.icatch.log_base_dir", Site.DIRECTORY.resolve("starter-log").toString());
+        System.setProperty("com.atomikos.icatch.default_jta_timeout", Long.toString(Site.PATIENCE));
+        Site.mqsc("DEFINE QLOCAL(FORWARDED) REPLACE");
+        Queue backouts = Site.queue("");
+        Queue orders = Site.queue("BOTHRESH(3) BOQNAME(" + backouts.getQueueName() + ")");
+        Forwarder.CALLS.set(0);
+        String[] arguments = {"--ferrymq.ccdt=" + Site.CCDT, "--ferrymq.queue-manager=QM1", "--ferrymq.ca=" + Site.certificate("ca.crt"),
+            "--ferrymq.cert=" + Site.certificate("app.crt"), "--ferrymq.key=" + Site.certificate("app.key"), "--orders=" + orders.getQueueName()};
+        try (ConfigurableApplicationContext context = SpringApplication.run(sources, arguments)) {
+            assertTrue(context.isRunning());
+            Site.put(orders, "order 8");
+            Message dead = Site.take(backouts);
+            assertEquals("order 8", Site.text(dead));
+            assertEquals("java.lang.IllegalArgumentException: unknown article in order 8", dead.getStringProperty("JMS_FerryMQ_DeadLetterCause"));
+        }
+        assertEquals(3, Forwarder.CALLS.get());
+        return Site.drain(new JmsQueue("FORWARDED"));
+    }
+
+    @Test
+    void regressionAListenerBesideJtaLosesNoMessage() throws Exception {
+        assertEquals(3, failBesideJta(Forwarder.class).size());
+    }
+
+    @Test
+    void aTransactionManagersWrapperGetsAnXaFactory() throws Exception {
+        assertEquals(List.of(), failBesideJta(Forwarder.class, Enlisting.class));
     }
 
     @Test
