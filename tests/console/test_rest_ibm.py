@@ -105,6 +105,24 @@ def test_bad_requests_lose_no_message(rest: Http, cluster: Cluster) -> None:
     assert rest.get(f"{url}list").json() == {"messages": []}
 
 
+def test_regression_a_message_with_large_properties_stays(rest: Http, cluster: Cluster) -> None:
+    queue = cluster.queue("QM2")
+    queue.put("fits", trace="x" * 2800)
+    queue.put("large", trace="x" * 17000)
+    fits = rest.delete(resource(queue))
+    assert fits.text == "fits"
+    # The default buffer of nginx.
+    assert sum(len(f"{name}: {value}\r\n") for name, value in fits.headers.items()) < 4000
+    refused = rest.delete(resource(queue))
+    assert refused.status_code == 501
+    assert queue.bodies() == ["large"]
+    advice = refused.json()["error"][0]["message"].split("POST ")[1].split(",")[0]
+    message = rest.post(advice).json()
+    assert message["body"] == "large"
+    assert "x" * 17000 in str(message["properties"])
+    assert queue.bodies() == []
+
+
 def test_competing_gets_receive_each_message_once(rest: Http, cluster: Cluster) -> None:
     queue = cluster.queue("QM2")
     bodies = [f"m{number:02}" for number in range(30)]

@@ -32,6 +32,8 @@ const TEXT_TYPES: [&str; 5] = [
 ];
 const LIST_DEFAULT: u32 = 10;
 const LIST_MAX: u32 = 10_000;
+/// Clients and proxies drop a response with large headers. The lowest common limit is nginx's 4 KiB, and the node adds headers of its own.
+const HEADER_BYTES_MAX: usize = 3 * 1024;
 
 type Target = Path<(String, String)>;
 
@@ -211,6 +213,7 @@ pub(super) async fn get(
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
         let response = present(found.message.unwrap_or_default(), version, &request)?;
+        check_header_size(response.headers(), &browse)?;
         let get = v1::GetRequest {
             queue_manager: browse.queue_manager.clone(),
             queue: browse.queue.clone(),
@@ -229,6 +232,27 @@ pub(super) async fn get(
         .unwrap_or(u32::MAX);
     }
     Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+fn check_header_size(response: &HeaderMap, browse: &v1::BrowseRequest) -> Result<()> {
+    let bytes: usize = response
+        .iter()
+        .map(|(name, value)| name.as_str().len() + ": \r\n".len() + value.len())
+        .sum();
+    if bytes <= HEADER_BYTES_MAX {
+        return Ok(());
+    }
+    let encoded = |name: &str| String::from_iter(form_urlencoded::byte_serialize(name.as_bytes()));
+    Err(Error::new(
+        StatusCode::NOT_IMPLEMENTED,
+        format!(
+            "message {} needs {bytes} bytes of headers, above the limit of {HEADER_BYTES_MAX}, and stays on the queue; \
+             get it with POST /api/v1/queues/{}/messages:get?qmgr={}, which returns its properties in the body",
+            header(response, headers::MESSAGE_ID).unwrap_or_default(),
+            encoded(&browse.queue),
+            encoded(&browse.queue_manager),
+        ),
+    ))
 }
 
 fn present(message: v1::Message, version: Version, request: &HeaderMap) -> Result<Response> {
