@@ -1,6 +1,7 @@
 //! The two REST APIs: the paths of IBM MQ, and FerryMQ's own.
 
 mod ibm;
+mod json;
 mod native;
 mod trace;
 
@@ -18,6 +19,7 @@ use ferrymq_proto::v1;
 use ferrymq_transport::PeerInfo;
 use ferrymq_types::MESSAGE_LENGTH_MAX;
 
+use self::json::parse_json;
 use crate::app::App;
 use crate::client::messaging;
 use crate::error::{Error, Result};
@@ -169,17 +171,6 @@ fn with_advice(mut response: Response) -> Response {
         .headers_mut()
         .insert(name, HeaderValue::from_static(value));
     response
-}
-
-/// Parses a JSON body whatever its `Content-Type`, which scripts often leave at curl's default.
-fn parse_json<T: serde::de::DeserializeOwned>(body: &[u8]) -> Result<T> {
-    let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
-    serde_json::from_slice(body).map_err(|error| {
-        Error::invalid(format!(
-            "the request body is not the expected UTF-8 JSON: {:.300}",
-            ferrymq_mqsc::without_secrets(&error.to_string()).0
-        ))
-    })
 }
 
 /// An expiry in tenths of a second, rounded up.
