@@ -1,5 +1,6 @@
 """Requests that must be refused, or must act only once."""
 
+import json
 import re
 from concurrent.futures import ThreadPoolExecutor
 
@@ -50,6 +51,43 @@ def test_an_empty_selection_does_not_mean_every_message(cluster: Cluster) -> Non
     console = cluster.console("administrator")
     form = tokens(console) | {"queue": "ORDERS", "selected": "yes", "action": "discard"}
     assert console.post("/console/dead-letters/preview", data=form).status_code == 400
+
+
+def user_form(console: Http, name: str, **changes: str) -> dict[str, str]:
+    """The fields that a browser would send from the user's page."""
+    page = console.get("/console/security/user", params={"name": name}).text
+    [form] = [form for form in page.split("<form") if 'value="update"' in form]
+    hidden = dict(re.findall(r'type="hidden" name="(.*?)" value="(.*?)"', form))
+    checked = re.findall(r'<input[^>]* name="([\w-]+)"[^>]* checked', form)
+    return hidden | dict.fromkeys(checked, "on") | {"action": "update"} | changes
+
+
+def test_regression_an_older_user_form_gives_no_access_back(cluster: Cluster) -> None:
+    cluster.add_user("leaver", "administrator")
+    console, page = cluster.console("administrator"), "/console/security/user"
+    older = user_form(console, "leaver", groups="payroll")
+    assert "administrator" in older
+    newer = user_form(console, "leaver", disabled="on", administrator="")
+    assert console.post(page, newer).status_code == 303
+    for action in ["update", "remove"]:
+        refused = console.post(page, older | {"action": action})
+        assert (refused.status_code, "9014" in refused.text) == (412, True)
+    assert console.post(page, user_form(console, "leaver", groups="former")).status_code == 303
+    users = cluster.cli("QM1", "auth", "user", "list", "-o", "json")
+    [user] = [user for user in json.loads(users) if user["name"] == "leaver"]
+    assert (user["disabled"], user["roles"], user["groups"]) == (True, [], ["former"])
+
+
+def test_the_last_administrator_is_asked_before_losing_access(cluster: Cluster) -> None:
+    console, page = cluster.console("administrator"), "/console/security/user"
+    assert 'type="checkbox" name="confirmed"' in console.get(f"{page}?name=administrator").text
+    form = user_form(console, "administrator")
+    for change in [{"administrator": ""}, {"disabled": "on"}, {"action": "remove"}]:
+        refused = console.post(page, form | change)
+        assert (refused.status_code, "the last enabled user" in refused.text) == (409, True)
+    assert console.post(page, form | {"administrator": "", "confirmed": "on"}).status_code == 303
+    assert cluster.http("administrator").get("/api/v1/queues").status_code == 403
+    cluster.cli("QM1", "auth", "role", "grant", "administrator", "administrator")
 
 
 def test_a_session_is_protected_and_ends_at_sign_out(cluster: Cluster) -> None:

@@ -4,12 +4,17 @@ use axum::response::Redirect;
 use ferrymq_authority::Permission::{Administer, Display, ReadAudit, ReadSecurity};
 use ferrymq_authority::Role;
 use ferrymq_proto::admin_v1 as pb;
+use ferrymq_types::ReasonCode;
 
 use super::params::url;
 use super::ui::{self, Field, Html, Table, Tone, cells};
 use super::{Page, Visit};
 use crate::client::call;
 use crate::error::{Error, Result};
+
+/// The parameter with which the removal of the last administrator's access is confirmed.
+const CONFIRMED: &str = "confirmed";
+const CONFIRMATION: &str = "Allow the last administrator to lose access";
 
 /// The pages of the section that the user's roles allow, with their labels.
 fn tabs(visit: &Visit) -> Vec<(&'static str, &'static str)> {
@@ -44,12 +49,44 @@ async fn all_users(visit: &Visit) -> Result<Vec<pb::User>> {
     )
 }
 
-async fn user(visit: &Visit, name: &str) -> Result<pb::User> {
-    let user = all_users(visit)
-        .await?
-        .into_iter()
-        .find(|user| user.name == name);
-    user.ok_or_else(|| Error::not_found(format!("there is no user {name}")))
+/// A user, and whether it is the only enabled one with the role `administrator`.
+async fn user(visit: &Visit, name: &str) -> Result<(pb::User, bool)> {
+    let users = all_users(visit).await?;
+    let role = Role::Administrator.as_str();
+    let administrators = users
+        .iter()
+        .filter(|user| !user.disabled && user.roles.iter().any(|held| held == role));
+    let is_last = administrators.map(|user| user.name.as_str()).eq([name]);
+    let user = users.into_iter().find(|user| user.name == name);
+    let user = user.ok_or_else(|| Error::not_found(format!("there is no user {name}")))?;
+    Ok((user, is_last))
+}
+
+/// The user that a form changes. Refuses an outdated form, and an unconfirmed one that leaves no administrator.
+async fn user_to_change(visit: &Visit, name: &str, is_administrator: bool) -> Result<pb::User> {
+    let (user, is_last) = user(visit, name).await?;
+    let version = visit.params.number::<u64>("version")?;
+    if version.is_some_and(|version| version != user.altered_ms) {
+        return Err(Error::of(
+            ReasonCode::CHANGED_MEANWHILE,
+            format!(
+                "user {name} was changed after you opened this form. Nothing was changed; reload the page to see the current values."
+            ),
+        ));
+    }
+    if is_last && !is_administrator && !visit.params.has(CONFIRMED) {
+        return Err(Error::conflict(format!(
+            "{name} is the last enabled user with the role administrator. Take that access away? \
+             Then select \"{CONFIRMATION}\" and save again; reload the page if it lacks that box. Nothing was changed."
+        )));
+    }
+    Ok(user)
+}
+
+/// The items of `all` that `others` lacks.
+fn difference(all: &[String], others: &[String]) -> Vec<String> {
+    let rest = all.iter().filter(|item| !others.contains(item));
+    rest.cloned().collect()
 }
 
 pub(super) async fn users(visit: Visit) -> Result<Page> {
@@ -93,11 +130,19 @@ pub(super) async fn edit_user(visit: Visit) -> Result<Page> {
     let form = || visit.form(&visit.page, "");
     let password = |label| Field::new("password", label, "").input("password", "new-password");
     let (title, user, form, remove) = if let Some(name) = visit.params.get("name") {
-        let user = user(&visit, name).await?;
-        let form = || form().hidden([("name", name)]);
+        let (user, is_last) = user(&visit, name).await?;
+        let version = user.altered_ms.to_string();
+        let form = || form().hidden([("name", name), ("version", version.as_str())]);
+        let remove = if is_last {
+            let question = format!("Remove user {name}, the last administrator?");
+            form().hidden([(CONFIRMED, "yes")]).confirm(question)
+        } else {
+            form().confirm(format!("Remove user {name}?"))
+        };
         let edit = form()
             .field(password("New password").example("Unchanged"))
-            .field(Field::checkbox("disabled", "Disabled", user.disabled));
+            .field(Field::checkbox("disabled", "Disabled", user.disabled))
+            .field(Html::from(Field::checkbox(CONFIRMED, CONFIRMATION, false)).only_if(is_last));
         let edit = edit.primary("Save user", "update").beside(ui::note(
             "Saving ends this user's sessions and connections. Disabling refuses the password and tokens, but not a certificate with this name.",
         ));
@@ -105,11 +150,7 @@ pub(super) async fn edit_user(visit: Visit) -> Result<Page> {
             format!("User {name}"),
             user,
             edit,
-            Some(
-                form()
-                    .confirm(format!("Remove user {name}?"))
-                    .danger("Remove user", "remove"),
-            ),
+            Some(remove.danger("Remove user", "remove")),
         )
     } else {
         let form = form()
@@ -146,10 +187,8 @@ pub(super) async fn save_user(visit: Visit) -> Result<Redirect> {
     let (params, mut auth) = (&visit.params, visit.client().auth());
     let name = params.required("name")?.to_owned();
     let password = Some(params.raw("password").to_owned()).filter(|password| !password.is_empty());
-    let (roles, revoke_roles): (Vec<_>, _) = Role::ALL
-        .iter()
-        .map(|role| role.as_str().to_owned())
-        .partition(|role| params.has(role));
+    let roles = Role::ALL.iter().map(|role| role.as_str().to_owned());
+    let roles: Vec<_> = roles.filter(|role| params.has(role)).collect();
     let groups: Vec<_> = params.list("groups").map(str::to_owned).collect();
     let done = match params.text("action") {
         "add" => call(auth.add_user(pb::AddUserRequest {
@@ -161,22 +200,26 @@ pub(super) async fn save_user(visit: Visit) -> Result<Redirect> {
         .await
         .map(|_| "added"),
         "update" => {
-            let mut remove_groups = user(&visit, &name).await?.groups;
-            remove_groups.retain(|group| !groups.contains(group));
+            let disabled = params.has("disabled");
+            let is_administrator = !disabled && params.has(Role::Administrator.as_str());
+            let user = user_to_change(&visit, &name, is_administrator).await?;
+            // Only the differences, so that a change that this node has not applied yet is not undone either.
             let request = pb::UpdateUserRequest {
                 name,
                 password,
-                disabled: Some(params.has("disabled")),
-                grant_roles: roles,
-                revoke_roles,
-                add_groups: groups,
-                remove_groups,
+                disabled: (disabled != user.disabled).then_some(disabled),
+                grant_roles: difference(&roles, &user.roles),
+                revoke_roles: difference(&user.roles, &roles),
+                add_groups: difference(&groups, &user.groups),
+                remove_groups: difference(&user.groups, &groups),
             };
             call(auth.update_user(request)).await.map(|_| "updated")
         }
-        "remove" => call(auth.remove_user(pb::RemoveUserRequest { name }))
-            .await
-            .map(|_| "removed"),
+        "remove" => {
+            user_to_change(&visit, &name, false).await?;
+            let request = pb::RemoveUserRequest { name };
+            call(auth.remove_user(request)).await.map(|_| "removed")
+        }
         _ => Err(visit.unknown_action()),
     }?;
     visit
