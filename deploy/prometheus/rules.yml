@@ -175,13 +175,16 @@ groups:
         annotations:
           summary: "{{ $labels.node }} refused over 20 {{ $labels.interface }} sign-ins in five minutes. Run ferrymq log audit."
 
-      # Remove "> 0" to include queue managers that were never backed up.
+      # For queue managers that exist now and existed a day ago. The backup of a node that is down still counts.
       - alert: FerryMQBackupOverdue
-        expr: time() - max by (job, qmgr) (ferrymq_last_backup_timestamp_seconds > 0) > 26 * 3600
+        expr: >-
+          time() - max by (job, qmgr) (max_over_time(ferrymq_last_backup_timestamp_seconds[26h])) > 26 * 3600
+          and on (job, qmgr) ferrymq_last_backup_timestamp_seconds
+          and on (job, qmgr) last_over_time(ferrymq_last_backup_timestamp_seconds[1d] offset 1d)
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "The last backup of {{ $labels.qmgr }} is over 26 hours old. Check the job that makes it."
+          summary: "{{ $labels.qmgr }} has had no current backup for a day. Check the job that makes it."
 
       - alert: FerryMQUpgradeUnconfirmed
         expr: max by (job) (ferrymq_upgrade_unconfirmed) == 1

@@ -26,14 +26,30 @@ tests:
     input_series:
       - {series: 'ferrymq_last_backup_timestamp_seconds{node="node1",qmgr="QM1"}', values: 60x29}
       - {series: 'ferrymq_last_backup_timestamp_seconds{node="node2",qmgr="QM1"}', values: 3600x29}
-      - {series: 'ferrymq_last_backup_timestamp_seconds{node="node2",qmgr="QM2"}', values: 0x29}
+      # The node that made the backup goes down.
+      - {series: 'ferrymq_last_backup_timestamp_seconds{node="node1",qmgr="QM2"}', values: 0x29}
+      - {series: 'ferrymq_last_backup_timestamp_seconds{node="node2",qmgr="QM2"}', values: _x9 36000x1}
+      # Deleted.
+      - {series: 'ferrymq_last_backup_timestamp_seconds{node="node2",qmgr="QM3"}', values: 60x9}
     alert_rule_test:
       - {alertname: FerryMQBackupOverdue, eval_time: 28h, exp_alerts: []}
       - alertname: FerryMQBackupOverdue
         eval_time: 29h
         exp_alerts:
           - exp_labels: {severity: warning, qmgr: QM1}
-            exp_annotations: {summary: "The last backup of QM1 is over 26 hours old. Check the job that makes it."}
+            exp_annotations: {summary: "QM1 has had no current backup for a day. Check the job that makes it."}
+
+  # Created after 30 hours, and never backed up.
+  - interval: 1h
+    input_series:
+      - {series: 'ferrymq_last_backup_timestamp_seconds{node="node1",qmgr="QM1"}', values: _x30 0x25}
+    alert_rule_test:
+      - {alertname: FerryMQBackupOverdue, eval_time: 53h, exp_alerts: []}
+      - alertname: FerryMQBackupOverdue
+        eval_time: 55h
+        exp_alerts:
+          - exp_labels: {severity: warning, qmgr: QM1}
+            exp_annotations: {summary: "QM1 has had no current backup for a day. Check the job that makes it."}
 
   - interval: 1h
     input_series:

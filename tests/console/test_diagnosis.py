@@ -311,7 +311,8 @@ def test_the_time_of_a_current_backup_survives_a_restart(cluster: Cluster, tmp_p
         return metric(cluster, "last_backup_timestamp_seconds", "qmgr", "QM2")["QM2"]
 
     # One node's backup is no consistent cut of a uniform cluster.
-    cluster.cli("QM2", "backup", "create", str(tmp_path / "alone"))
+    alone = ["backup", "create", str(tmp_path / "alone"), "--url", cluster.url("QM2"), "-m", "QM2"]
+    assert cluster.attempt(*alone).returncode == 3
     assert last() == 0
     cluster.cli("QM1", "backup", "create", "--cluster", str(tmp_path / "all"))
     cluster.node("QM2").restart()

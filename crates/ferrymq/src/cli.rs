@@ -292,7 +292,7 @@ pub(crate) enum StoreCommand {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum BackupCommand {
-    /// Back up a running node: its definitions and a consistent snapshot of each queue manager
+    /// Back up a running node: its definitions and a consistent snapshot of each queue manager; exits with status 3 if the backup may lack messages
     Create {
         /// New directory on the node's machine
         #[arg(value_name = "DIR")]
@@ -307,7 +307,7 @@ pub(crate) enum BackupCommand {
         #[arg(value_name = "DIR")]
         directory: PathBuf,
     },
-    /// Check a backup's files and stores against its manifest; exits with status 1 if it is damaged
+    /// Check a backup's files and stores against its manifest; exits with status 1 if it is damaged, and 3 if it may lack messages
     Verify {
         /// Directory of the backup
         #[arg(value_name = "DIR")]

@@ -80,9 +80,11 @@ pub(crate) enum Failure {
         /// Why no more.
         cause: Option<Box<Failure>>,
     },
+    /// The result exists, but may lack something: what, in words.
+    Incomplete(String),
     /// The time for the command is over.
     TimedOut(Duration),
-    /// Interrupted by the user.
+    /// Interrupted by SIGINT or SIGTERM.
     Interrupted,
     /// There are differences; the answer names them.
     Differences,
@@ -142,7 +144,7 @@ impl Failure {
                 (None, _) => Exit::Unreachable,
             },
             Self::NoMessage | Self::NothingToBrowse(_) | Self::NothingThere(_) => Exit::NoMessage,
-            Self::Partly { .. } | Self::Output(_) => Exit::Partly,
+            Self::Partly { .. } | Self::Incomplete(_) | Self::Output(_) => Exit::Partly,
             Self::TimedOut(_) => Exit::TimedOut,
             Self::Interrupted => Exit::Interrupted,
             Self::Differences => Exit::Differences,
@@ -199,7 +201,10 @@ impl Failure {
     /// One sentence, without the reason code.
     pub(crate) fn sentence(&self) -> String {
         match self {
-            Self::Usage(text) | Self::System(text) | Self::NothingThere(text) => text.clone(),
+            Self::Usage(text)
+            | Self::System(text)
+            | Self::NothingThere(text)
+            | Self::Incomplete(text) => text.clone(),
             Self::Call(error) => error.with_causes(),
             Self::Connection(error) => error.to_string(),
             Self::NoMessage | Self::NothingToBrowse(_) => ReasonCode::NO_MSG_AVAILABLE

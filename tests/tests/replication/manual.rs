@@ -243,6 +243,10 @@ fn regression_a_cluster_that_lost_two_disks_is_rebuilt_from_the_third() {
         eventually "! ferrymq cluster members -o json | grep 'quorum.*true'"
         # The replicas notice the loss of their majority independently of the definitions.
         eventually "rm -rf ~/cut-off; test \$(ferrymq backup create ~/cut-off | grep -c 'NOT CONFIRMED CURRENT') = 4"
+        exits_with_3() {{ "$@" || status=$?; test "$status" = 3 && unset status; }}
+        exits_with_3 ferrymq backup create ~/cut-off-too -o json >~/report
+        grep '"current": *false' ~/report
+        exits_with_3 ferrymq backup verify ~/cut-off
         ferrymq backup list ~/cut-off | grep 'NOT CONFIRMED CURRENT'
         ferrymq backup verify ~/cut-off | grep 'definitions: NOT CONFIRMED CURRENT'
         crash 1

@@ -94,11 +94,11 @@ async fn inv_c1_a_cluster_backup_has_each_moving_message_once_and_its_channels_r
 
     // The backup of one node is a cut only if the node has every member.
     assert_has(
-        &run(&nodes, "backup create partial", 0),
+        &run(&nodes, "backup create partial", 3),
         "this node has no copy of QM2",
     );
     assert_eq!(
-        json(&run(&nodes, "backup verify partial -ojson", 0))["current"],
+        json(&run(&nodes, "backup verify partial -ojson", 3))["current"],
         false
     );
     check(&nodes.run_line(2, "backup create whole"), 0);
@@ -200,7 +200,7 @@ async fn regression_health_names_stranding_members_and_their_channels_are_repair
     };
     start(&mut nodes).await;
     exchange(&nodes, "first").await;
-    check(&nodes.run_line(3, "backup create early"), 0);
+    check(&nodes.run_line(3, "backup create early"), 3);
 
     // The second time, QM1 remembers a reset that QM3 has forgotten.
     for _ in 0..2 {
@@ -210,7 +210,7 @@ async fn regression_health_names_stranding_members_and_their_channels_are_repair
     }
 
     // A restored member needs an operator. Its channel stops without a message on its transmission queue.
-    check(&nodes.run_line(3, "backup create late"), 0);
+    check(&nodes.run_line(3, "backup create late"), 3);
     exchange(&nodes, "later").await;
     for backup in ["late", "early"] {
         lose_third_store(&mut nodes);

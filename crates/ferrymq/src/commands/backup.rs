@@ -60,6 +60,12 @@ struct CopyDocument {
     problem: Option<String>,
 }
 
+impl CopyDocument {
+    fn name(&self) -> &str {
+        self.qmgr.as_deref().unwrap_or("definitions")
+    }
+}
+
 const NOT_CURRENT: &str = "NOT CONFIRMED CURRENT";
 
 impl FreshnessDocument {
@@ -90,7 +96,7 @@ impl FreshnessDocument {
             return vec!["the backup does not record how current its copies are".to_owned()];
         }
         let line = |copy: &CopyDocument| {
-            let name = copy.qmgr.as_deref().unwrap_or("definitions");
+            let name = copy.name();
             match &copy.problem {
                 None => format!("{name}: current when the backup began"),
                 Some(problem) => format!("{name}: {NOT_CURRENT}: {problem}"),
@@ -101,6 +107,19 @@ impl FreshnessDocument {
             .map(line)
             .chain(self.cut_text())
             .collect()
+    }
+
+    /// Fails with exit status 3 if a copy is not confirmed current.
+    fn check(&self) -> Result<(), Failure> {
+        let doubtful = self.copies.iter().filter(|copy| copy.problem.is_some());
+        let names: Vec<_> = doubtful.map(CopyDocument::name).collect();
+        if names.is_empty() {
+            return Ok(());
+        }
+        Err(Failure::Incomplete(format!(
+            "the backup can be restored, but may lack messages or changes of: {}. Keep it until you have a current one",
+            names.join(", ")
+        )))
     }
 
     fn cut_text(&self) -> Option<String> {
@@ -166,7 +185,8 @@ pub(crate) async fn run(
         BackupCommand::List { directory } => list(invocation, &directory),
         BackupCommand::Verify { directory } => {
             let report = verify_backup(&directory)?;
-            say(invocation, &directory, &report, None)
+            say(invocation, &directory, &report, None)?;
+            FreshnessDocument::read(&directory)?.check()
         }
         BackupCommand::Restore {
             directory,
@@ -287,6 +307,7 @@ async fn create(invocation: &mut Invocation, directory: String) -> Result<(), Fa
         problem: Some(copy.problem).filter(|problem| !problem.is_empty()),
     });
     let freshness = FreshnessDocument::new(copies.collect());
+    let result = freshness.check();
     let CreateBackupResponse {
         stores,
         files,
@@ -301,7 +322,7 @@ async fn create(invocation: &mut Invocation, directory: String) -> Result<(), Fa
         .collect();
     let output = &mut invocation.output;
     if !output.is_text() {
-        return output.document(&BackupDocument {
+        output.document(&BackupDocument {
             directory,
             node: None,
             begun_ms: None,
@@ -310,7 +331,8 @@ async fn create(invocation: &mut Invocation, directory: String) -> Result<(), Fa
             bytes,
             data_dir: None,
             freshness,
-        });
+        })?;
+        return result;
     }
     for store in &stores {
         output.line(&format!(
@@ -319,9 +341,15 @@ async fn create(invocation: &mut Invocation, directory: String) -> Result<(), Fa
         ))?;
     }
     output.lines(freshness.lines())?;
+    let state = if result.is_ok() {
+        "complete"
+    } else {
+        "written"
+    };
     output.line(&format!(
-        "{directory}: complete, {files} files, {bytes} bytes"
-    ))
+        "{directory}: {state}, {files} files, {bytes} bytes"
+    ))?;
+    result
 }
 
 fn say(
