@@ -306,11 +306,8 @@ fn read_context(path: &Path) -> Result<Option<Context>, Failure> {
         return Ok(None);
     };
     let invalid = |cause: &str| Failure::Usage(format!("context {}: {cause}", path.display()));
-    let mut context: Context = toml::from_str(&text).map_err(|error| {
-        let before = text.bytes().take(error.span().unwrap_or_default().start);
-        let line = before.filter(|byte| *byte == b'\n').count() + 1;
-        invalid(&format!("line {line}: {}", error.message()))
-    })?;
+    let mut context: Context = toml::from_str(&text)
+        .map_err(|error| invalid(&ferrymq_qmgr::config::explain_toml_error(&error, &text)))?;
     if context.url.is_some() && context.ccdt.is_some() {
         return Err(invalid("set either url or ccdt, not both"));
     }

@@ -123,6 +123,52 @@ fn a_configuration_is_checked_while_its_node_runs() {
 }
 
 #[test]
+fn regression_a_toml_error_names_the_character_or_the_form_of_the_value() {
+    let home = Home::new();
+    let file = home.directory.path().join("n.toml");
+    for (line, cause) in [
+        (
+            "name\u{a0}= 'n'",
+            "line 2, column 5: a no-break space (U+00A0)",
+        ),
+        (
+            "name =\u{a0}'n'",
+            "line 2, column 7: a no-break space (U+00A0)",
+        ),
+        (
+            "\u{a0}name = 'n'",
+            "line 2, column 1: a no-break space (U+00A0)",
+        ),
+        (
+            "name = \"\\\"é\"\u{a0}",
+            "column 13: a no-break space (U+00A0)",
+        ),
+        ("name = “n”", "column 8: the character '“' (U+201C)"),
+        ("name = 1 # café", "column 8: invalid type: integer"),
+        ("qmgrs = 'é'", "expected a list in square brackets"),
+        (
+            "name = 'n'\n[storage]\nmessage_log_entries = '20000'",
+            "expected a number without quotes",
+        ),
+        (
+            "name = 'n'\n[storage]\nmessage_log_entries = -1",
+            "expected a whole number without a sign",
+        ),
+        (
+            "name = 'n'\n[storage]\nrequire_existing = 'true'",
+            "expected true or false without quotes",
+        ),
+    ] {
+        fs::write(&file, format!("[node]\n{line}\n")).unwrap();
+        let out = shell::run(
+            &home,
+            "ferrymq serve --check --config n.toml 2>&1 || test $? = 2",
+        );
+        assert!(out.contains(cause), "{line}: {out}");
+    }
+}
+
+#[test]
 fn the_compose_setup_writes_valid_configurations() {
     let script = format!(
         "cp '{}' . && ./setup.sh

@@ -13,6 +13,7 @@ mod node;
 mod placement;
 mod replication;
 mod tls;
+mod toml_errors;
 mod trust;
 mod units;
 
@@ -31,6 +32,7 @@ pub use node::{
 };
 pub use replication::ReplicationSection;
 pub use tls::{LabelConfig, TlsConfig};
+pub use toml_errors::explain_toml_error;
 pub(crate) use trust::TrustEntry;
 pub use units::{ByteSize, Interval};
 
@@ -81,38 +83,8 @@ fn read(path: &Path) -> Result<String, ConfigError> {
 fn parse<T: serde::de::DeserializeOwned>(path: &Path, text: &str) -> Result<T, ConfigError> {
     toml::from_str(text).map_err(|error| ConfigError::Parse {
         path: path.to_owned(),
-        text: explain(&error, text),
+        text: explain_toml_error(&error, text),
     })
-}
-
-/// Line and column of a TOML error, its message, and the nearest key if one was mistyped.
-fn explain(error: &toml::de::Error, text: &str) -> String {
-    let message = error.message();
-    let place = error.span().map_or_else(String::new, |span| {
-        let before = text.get(..span.start).unwrap_or(text);
-        let line = before.matches('\n').count().saturating_add(1);
-        let column = before
-            .rsplit('\n')
-            .next()
-            .map_or(0, |l| l.chars().count())
-            .saturating_add(1);
-        format!("line {line}, column {column}: ")
-    });
-    let mut words = message.split('`').skip(1).step_by(2);
-    let suggestion = message
-        .starts_with("unknown field")
-        .then(|| words.next())
-        .flatten()
-        .and_then(|wrong| {
-            words
-                .map(|known| (strsim::damerau_levenshtein(wrong, known), known))
-                .min()
-                .filter(|(distance, known)| *distance <= known.len() / 2)
-        })
-        .map_or_else(String::new, |(_, known)| {
-            format!("; did you mean `{known}`?")
-        });
-    format!("{place}{}{suggestion}", message.trim_end())
 }
 
 #[cfg(test)]
