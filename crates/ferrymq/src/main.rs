@@ -13,6 +13,7 @@ mod network_threads;
 mod output;
 mod parse;
 mod progress;
+mod signals;
 mod structure;
 mod text_input;
 mod time_limit;

@@ -14,4 +14,5 @@ mod new_installation;
 mod plans;
 mod queue_names;
 pub(crate) mod shell;
+mod signals;
 mod startup_scripts;

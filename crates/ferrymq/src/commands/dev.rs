@@ -12,10 +12,10 @@ use serde::Serialize;
 
 use crate::cli::DevArgs;
 use crate::commands::serve::console::{ConsoleApp, development_port};
-use crate::commands::serve::until_told_to_stop;
 use crate::context::{Context, DEV_CONTEXT};
 use crate::failure::Failure;
 use crate::invocation::{Invocation, fresh_unit_of_work_id};
+use crate::signals::until_told_to_stop;
 pub(super) use cluster::stop_with_parent;
 
 /// The port if none is asked for.
@@ -91,7 +91,7 @@ async fn run_single(
         .to_owned(),
     );
     logging::init(&log, "dev");
-    let shutdown = until_told_to_stop()?;
+    let shutdown = until_told_to_stop();
     let told = shutdown.clone();
     let console = ConsoleApp::new(Some(development_port(port, 0)));
     let mut context = None;

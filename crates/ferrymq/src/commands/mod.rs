@@ -56,6 +56,7 @@ use crate::context::Environment;
 use crate::failure::{Exit, Failure};
 use crate::invocation::Invocation;
 use crate::network_threads::{self, NetworkThreads};
+use crate::signals;
 use crate::time_limit::TimeLimit;
 
 /// Time for a command unless `--timeout` says otherwise; how long a closed port is tried again at most.
@@ -97,6 +98,7 @@ fn in_runtime(invocation: &mut Invocation, command: Command) -> Result<(), Failu
         ));
     }
     let cannot_start = |error| Failure::System(format!("cannot start the runtime: {error}"));
+    signals::watch().map_err(cannot_start)?;
     if is_node(&command) {
         let threads = NetworkThreads::of_node(match &command {
             Command::Serve(args) => Some(args.config.as_path()),
@@ -143,7 +145,7 @@ async fn until_over(invocation: &mut Invocation, command: Command) -> Result<(),
             Err(failure) => failure,
         },
         () = limit.reached() => Failure::TimedOut(started.elapsed()),
-        _ = tokio::signal::ctrl_c() => Failure::Interrupted,
+        () = signals::interrupted() => Failure::Interrupted,
     };
     let is_unfinished = matches!(
         stopped,

@@ -7,12 +7,12 @@ use std::path::PathBuf;
 use ferrymq_qmgr::config::{ConfigError, NodeConfig};
 use ferrymq_qmgr::{JoinOptions, Ready, RunError, logging};
 use serde::Serialize;
-use tokio::signal::unix::{Signal, SignalKind, signal};
-use tokio_util::sync::CancellationToken;
+use tokio::signal::unix::{SignalKind, signal};
 
 use crate::cli::ServeArgs;
 use crate::failure::Failure;
 use crate::invocation::Invocation;
+use crate::signals::until_told_to_stop;
 
 /// A node that is up, as JSON.
 #[derive(Debug, Serialize)]
@@ -83,7 +83,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: ServeArgs) -> Result<
     }
     logging::init(&config.log, &config.node.name);
     let node = config.node.clone();
-    let shutdown = until_told_to_stop()?;
+    let shutdown = until_told_to_stop();
     reload_on_hangup(args.config)?;
     let told = shutdown.clone();
     let console = console::ConsoleApp::new(args.dev_console);
@@ -128,7 +128,8 @@ pub(crate) async fn run(invocation: &mut Invocation, args: ServeArgs) -> Result<
 
 /// Makes SIGHUP reload the TLS files and the log level, until the process ends.
 fn reload_on_hangup(config: PathBuf) -> Result<(), Failure> {
-    let mut hangup = handle(SignalKind::hangup())?;
+    let mut hangup = signal(SignalKind::hangup())
+        .map_err(|error| Failure::System(format!("cannot install signal handlers: {error}")))?;
     tokio::spawn(async move {
         while hangup.recv().await.is_some() {
             ferrymq_qmgr::request_reload();
@@ -138,26 +139,4 @@ fn reload_on_hangup(config: PathBuf) -> Result<(), Failure> {
         }
     });
     Ok(())
-}
-
-/// A token that is cancelled when the process is told to stop: by SIGTERM or by Ctrl-C.
-pub(crate) fn until_told_to_stop() -> Result<CancellationToken, Failure> {
-    let token = CancellationToken::new();
-    let cancel = token.clone();
-    let mut terminate = handle(SignalKind::terminate())?;
-    let mut interrupt = handle(SignalKind::interrupt())?;
-    // Ends with the process: it is what ends the process.
-    tokio::spawn(async move {
-        tokio::select! {
-            _ = terminate.recv() => {}
-            _ = interrupt.recv() => {}
-        }
-        cancel.cancel();
-    });
-    Ok(token)
-}
-
-fn handle(kind: SignalKind) -> Result<Signal, Failure> {
-    signal(kind)
-        .map_err(|error| Failure::System(format!("cannot install signal handlers: {error}")))
 }

@@ -195,6 +195,9 @@ impl Settings {
             let password =
                 rpassword::prompt_password(format!("Password for {}: ", user.escape_debug()));
             let password = password.map_err(|error| {
+                if error.kind() == std::io::ErrorKind::Interrupted {
+                    return Failure::Interrupted;
+                }
                 Failure::Usage(format!(
                     "cannot read the password: {error}; use --password-file"
                 ))

@@ -20,10 +20,10 @@ use tokio::process::{Child, Command};
 
 use crate::commands::init::{self, ADMIN_CHANNEL, configuration_path, shell_word, topology};
 use crate::commands::serve::console::development_port;
-use crate::commands::serve::until_told_to_stop;
 use crate::context::{Context, DEV_CONTEXT};
 use crate::failure::Failure;
 use crate::invocation::Invocation;
+use crate::signals::until_told_to_stop;
 
 /// A smaller journal than the default, because the nodes share one disk.
 const STORAGE: &str = "segment = \"16MiB\"\njournal = \"128MiB\"\n";
@@ -37,7 +37,7 @@ pub(super) async fn run(
     replicas: Option<u8>,
     uniform: Option<&ClusterName>,
 ) -> Result<(), Failure> {
-    let shutdown = until_told_to_stop()?;
+    let shutdown = until_told_to_stop();
     let directory = &std::path::absolute(directory)
         .map_err(|error| Failure::Usage(format!("--dir: {error}")))?;
     prepare(directory, count, port, replicas, uniform)?;
