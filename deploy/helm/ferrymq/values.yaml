@@ -12,6 +12,10 @@ initialNodes: 0
 # The nodes that have left the cluster, such as [node4, node5]. `nodes` can be lowered only by these.
 removedNodes: []
 
+# RollingUpdate replaces one pod at a time, and refuses an upgrade that would stop a ready pod while another is down.
+# OnDelete skips that check and replaces only the pods that you delete. See "Upgrade in Kubernetes" in docs/deployment.md.
+updateStrategy: RollingUpdate
+
 join:
   # Give the pods an init container, in which a new pod joins the cluster.
   enabled: true

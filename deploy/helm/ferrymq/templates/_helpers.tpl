@@ -33,6 +33,15 @@
 {{- mulf (trimSuffix $unit .) (get $units $unit | default 1) | ceil | int64 -}}
 {{- end }}
 
+{{/* Not empty if the pod exists, is ready, and is not being deleted. */}}
+{{- define "ferrymq.isReady" -}}
+{{- if not (dig "metadata" "deletionTimestamp" "" .) -}}
+  {{- range dig "status" "conditions" list . -}}
+    {{- if and (eq .type "Ready") (eq .status "True") }}true{{ end -}}
+  {{- end -}}
+{{- end -}}
+{{- end }}
+
 {{- define "ferrymq.caFile" -}}
 /etc/ferrymq/{{ if .Values.tls.caConfigMap }}ca{{ else }}tls{{ end }}/ca.crt
 {{- end }}

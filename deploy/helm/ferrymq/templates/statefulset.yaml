@@ -34,6 +34,22 @@
     {{- fail (printf "storage.size must stay %s while the StatefulSet %s exists: see \"Enlarge the volumes\" in docs/deployment.md" $size $.Release.Name) }}
   {{- end }}
 {{- end }}
+{{- /* The controller replaces pods from the last to the first. It waits only for those that it has replaced, and ignores the disruption budget. */}}
+{{- $strategy := .Values.updateStrategy | default "RollingUpdate" }}
+{{- $rollout := include "ferrymq.podTemplate" . | print $strategy | sha256sum }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+  {{- if and (eq $strategy "RollingUpdate") (ne $rollout (dig "annotations" "ferrymq.dev/rollout" "" .metadata)) }}
+    {{- $down := "" }}
+    {{- range until (min $nodes .spec.replicas | int) }}
+      {{- $name := printf "%s-%d" $.Release.Name . }}
+      {{- if not (include "ferrymq.isReady" (lookup "v1" "Pod" $.Release.Namespace $name)) }}
+        {{- $down = $name }}
+      {{- else if $down }}
+        {{- fail (printf "this upgrade would stop %s while %s is not ready, which can take away the majority: wait for %s, or set updateStrategy=OnDelete and replace the pods yourself; see \"Upgrade in Kubernetes\" in docs/deployment.md" $name $down $down) }}
+      {{- end }}
+    {{- end }}
+  {{- end }}
+{{- end }}
 {{- $labels := include "ferrymq.labels" . | fromYaml }}
 {{- range keys (.Values.podLabels | default dict) }}
   {{- if hasKey $labels . }}
@@ -45,15 +61,26 @@ kind: StatefulSet
 metadata:
   name: {{ .Release.Name }}
   labels: {{ include "ferrymq.labels" . }}
+  annotations:
+    ferrymq.dev/rollout: {{ quote $rollout }}
 spec:
   serviceName: {{ .Release.Name }}
   replicas: {{ .Values.nodes }}
   # The first start needs a majority. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
+  {{- if eq $strategy "OnDelete" }}
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
+  {{- else }}
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}
+  {{- end }}
   minReadySeconds: 10
   selector:
     matchLabels: {{ include "ferrymq.labels" . }}
   template:
+    {{- block "ferrymq.podTemplate" . }}
+    {{- $initial := include "ferrymq.initialNodes" . | int }}
+    {{- $join := .Values.join | default dict }}
+    {{- $labels := include "ferrymq.labels" . | fromYaml }}
     metadata:
       labels: {{ merge (dict) $labels (.Values.podLabels | default dict) | toJson }}
       annotations:
@@ -138,6 +165,7 @@ spec:
             optional: true
             defaultMode: 0440
         {{- end }}
+    {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data

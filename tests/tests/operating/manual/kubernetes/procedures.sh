@@ -56,9 +56,31 @@ doc scaling/scale-down-in-kubernetes.1
 at 0 get ORDERS --wait 120s | grep 'from QM4'
 [ "$(pod_ids)" = "$pods" ]
 
+# While a pod is down, an upgrade stops no other. The kubelet reports only changes, so a state that is set here stays.
+set_ready() {
+    api api/v1/namespaces/ferrymq/pods/$1/status -X PATCH -H Content-Type:application/merge-patch+json >/dev/null \
+        -d '{"status": {"conditions": [{"type": "Ready", "status": "'$2'", "lastTransitionTime": "2000-01-01T00:00:00Z"}]}}'
+}
+stateful_set() { api apis/apps/v1/namespaces/ferrymq/statefulsets/mq | jq -er "$1"; }
+image=$(stateful_set '.spec.template.spec.containers[0].image')
+set_ready mq-2 False
+upgrade --set image=other --dry-run=server >/dev/null
+set_ready mq-2 True
+set_ready mq-1 False
+refused 'would stop mq-2 while mq-1 is not ready' upgrade --set image=other
+upgrade --set external.amqpPort=5672
+upgrade --set image=other,updateStrategy=OnDelete | grep 'until you delete it'
+eventually "stateful_set '.status.observedGeneration == .metadata.generation and .status.readyReplicas == 2'"
+refused 'would stop mq-2 while mq-1 is not ready' upgrade --set updateStrategy=RollingUpdate
+[ "$(pod_ids)" = "$pods" ]
+doc deployment/upgrade-in-kubernetes.1 OLD_IMAGE "$image"
+rolled_out
+[ "$(pod_ids | jq -c 'del(.[1])')" = "$(jq -c 'del(.[1])' <<<"$pods")" ]
+
 at 2 mqsc -e 'DEFINE QLOCAL(KEPT) UNIFORM(NO)'
 at 2 put KEPT restored --persistent
-doc deployment/back-up-and-restore-a-pod.1 /backup ~/pods/mq-2/backup
+# One member's backup is no consistent cut of a uniform cluster.
+doc deployment/back-up-and-restore-a-pod.1 /backup ~/pods/mq-2/backup '-m QM3' '-m QM3 || [ $? = 3 ]'
 doc deployment/replace-a-lost-volume.1
 at 2 mqsc -e 'DISPLAY QLOCAL(KEPT) CURDEPTH' | grep -F 'CURDEPTH(0)'
 doc deployment/back-up-and-restore-a-pod.2

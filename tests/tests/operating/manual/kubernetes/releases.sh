@@ -29,6 +29,9 @@ pod_template | jq '.metadata.name = "nfs" | .spec.volumes += [{name: "data", emp
 upgrade --set serviceAccount.create=true,serviceAccount.annotations.role=other
 has serviceaccounts/mq '.metadata.annotations.role == "other"'
 
+# The API server filled in `rollingUpdate` for the older charts, and OnDelete must remove it.
+upgrade --set updateStrategy=OnDelete
+
 # With or without --reuse-values, an upgrade restarts no pod and keeps the traffic policy.
 values='image=old,external.host=mq.example.com,tls.podSecrets={a,b,c},console.ingress.host=console.example.com'
 install_release 47023ef --set "$values"
