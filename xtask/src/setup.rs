@@ -132,6 +132,18 @@ const CLIENT_NEEDS: &[Need] = &[
         required: false,
         present: crate::python::can_compile_proton,
     },
+    Need {
+        name: "Podman",
+        why: "the container image is built and run with it",
+        packages: &[&["podman", "runc", "catatonit"]],
+        required: false,
+        present: || {
+            ["podman", "runc", "catatonit"]
+                .map(on_path)
+                .iter()
+                .all(Option::is_some)
+        },
+    },
 ];
 
 /// Installs what is missing, or says how. Nothing is touched when nothing is missing.

@@ -150,6 +150,14 @@ fn the_kubernetes_procedures_work_as_printed() {
 }
 
 #[test]
+fn the_image_survives_a_rolling_restart_when_built_as_printed() {
+    if !nix::unistd::Uid::effective().is_root() {
+        return ferrymq_tests::skip::skipped("it needs root");
+    }
+    run_scenario_with("image", &["podman", "runc", "catatonit"]);
+}
+
+#[test]
 fn every_block_of_commands_is_run_or_listed_with_a_reason() {
     let directory = repository(SCENARIOS);
     let scripts: String = files(&directory, "sh").iter().map(read).collect();
