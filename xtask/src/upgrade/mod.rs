@@ -50,8 +50,8 @@ fn upgrade(workspace: &Workspace, origin: Origin, old: &Path, new: &Path) -> Res
 
     Load::during(old, |load| {
         load.wait_for_traffic()?;
-        if let Some(fields) = &fields {
-            check_return([old, new], load, &mut nodes, fields)?;
+        if !old.run("--version")?.contains(" 0.1.0") {
+            check_return([old, new], load, &mut nodes, fields.as_ref())?;
         }
         for (n, node) in NODES.into_iter().zip(&mut nodes) {
             eprintln!("xtask: upgrading node {n}");
@@ -100,7 +100,7 @@ fn check_return(
     [old, new]: [Release<'_>; 2],
     load: &Load,
     nodes: &mut [Process],
-    fields: &StoredFields<'_>,
+    fields: Option<&StoredFields<'_>>,
 ) -> Result<(), String> {
     let mut replace_all = |release: Release<'_>| {
         NODES
@@ -121,10 +121,11 @@ fn check_return(
     replace_all(new)?;
     expect(&new.admin(1, "cluster upgrade")?, "can be taken back;")?;
     check_forwarding(new, "UNCONFIRMED")?;
-    fields.check_across(|| {
-        eprintln!("xtask: taking the upgrade back");
-        replace_all(old)
-    })?;
+    eprintln!("xtask: taking the upgrade back");
+    match fields {
+        Some(fields) => fields.check_across(|| replace_all(old))?,
+        None => replace_all(old)?,
+    }
     check_forwarding(old, "RETURNED")
 }
 

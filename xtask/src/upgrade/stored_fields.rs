@@ -26,10 +26,9 @@ struct Sample {
 }
 
 impl<'a> StoredFields<'a> {
-    /// `None` for the releases of version 0.1.0, which store neither.
+    /// `None` except for release 0.2.0: earlier ones store neither, and later ones have the fields.
     pub(super) fn write_before(old: Release<'a>, origin: Origin) -> Result<Option<Self>, String> {
-        if old.run("--version")?.contains(" 0.1.0") {
-            eprintln!("xtask: undo state and refusals are checked only from release 0.2.0 on");
+        if !old.run("--version")?.contains(" 0.2.0") {
             return Ok(None);
         }
         let mut fields = Self {
