@@ -14,17 +14,15 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 
 use ferrymq_conversion::text_file::{self, Syntax};
 use ferrymq_mqsc::{
     Restrictions, ScriptCommand, Statement, fill_inserts, may_be_move, may_suspend_access, parse,
     queue_to_empty, read_script_with,
 };
-use ferrymq_objects::{Command, KeptKind, ObjectKind, OperatorMessage};
+use ferrymq_objects::{KeptKind, ObjectKind, OperatorMessage};
 use ferrymq_types::{QueueManagerName, mqrccf};
 use tokio::sync::mpsc::UnboundedReceiver;
-use tokio::time::timeout;
 use tracing::{error, info, warn};
 
 use crate::commands::CommandServer;
@@ -41,9 +39,6 @@ const SCRIPT_LENGTH_MAX: u64 = 64 * 1024 * 1024;
 
 /// Commands of one script whose failures are kept; the others are counted.
 const FAILURES_KEPT_MAX: usize = 100;
-
-/// How long the scripts of a new queue manager wait until all nodes of the cluster have said that they understand this release.
-const UPGRADE_WAIT: Duration = Duration::from_secs(10);
 
 /// Marks the queue managers that this start is going to create. The mark outlasts a start that fails before their scripts run.
 pub(crate) async fn mark_new(node: &Node) -> Result<(), RunError> {
@@ -70,20 +65,8 @@ pub(crate) async fn mark_new(node: &Node) -> Result<(), RunError> {
 /// [`RunError::Config`]: a script cannot be read and the queue manager is new, or a command failed and the configuration is strict.
 pub(crate) async fn run(server: &Arc<CommandServer>) -> Result<(), RunError> {
     let host = server.host();
-    let section = &host.config().autoconfig;
-    let has_scripts = !section.mqsc.is_empty() || !section.first_start.is_empty();
     let mut locals = server.queue_managers().all_local();
     locals.retain(|local| host.is_configured(local.handle.name()));
-    if has_scripts && !host.metadata().awaits_confirmation() && locals.iter().any(commands::is_new)
-    {
-        // In a new cluster they say so within seconds. If one is down, what only this release has is refused.
-        let mut applied = host.metadata().watch();
-        let newest = applied.wait_for(|a| a.definitions.command_version >= Command::VERSION);
-        drop(timeout(UPGRADE_WAIT, newest).await);
-    } else if locals.iter().all(commands::is_new) {
-        // A new cluster accepts every command once its last node is ready.
-        host.metadata().wait_newest_commands().await;
-    }
     for local in locals.iter().filter(|local| !local.handle.is_replicated()) {
         run_on(server, local.handle.name()).await?;
     }

@@ -39,14 +39,13 @@ fn run(nodes: &Nodes, on: usize, line: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_new_cluster_accepts_the_newest_commands_once_its_last_node_is_ready() {
+async fn a_new_cluster_accepts_the_newest_commands_before_its_last_node_has_started() {
     let newest = "SET CHLAUTH(X) TYPE(ADDRESSMAP) ADDRESS('*') USERSRC(NOACCESS) CUSTOM('a(b)')";
     let mut nodes = Nodes::prepare(3, true).await.with_elections();
     nodes.start(2);
     nodes.bring_up(1).await;
     nodes.wait_up(2).await;
-    let refusal = nodes.mqsc(1, 1, newest).await.unwrap_err();
-    assert!(refusal.contains("FMQ8050E"), "{refusal}");
+    nodes.mqsc(1, 1, newest).await.unwrap();
     // Nobody knows how much of the log the third node has.
     let members = run(&nodes, 2, "cluster members");
     let third = members.lines().find(|row| row.starts_with("3\t"));

@@ -24,7 +24,7 @@ use crate::error::RunError;
 enum Progress {
     /// The scripts have not run to their end.
     Started,
-    /// Only these commands remain. They need every node of the cluster to have started (docs/adr/0005).
+    /// Only these commands remain. They need a confirmed upgrade (docs/adr/0005).
     Deferred(Vec<Step>),
 }
 
@@ -124,7 +124,7 @@ pub(super) async fn run(
     file.save(&Progress::Deferred(deferred.clone()))?;
     warn!(
         id = "FMQ9101W", qmgr = %name, commands = deferred.len(),
-        "some first-start definitions will be applied when every node of the cluster has started and an upgrade is confirmed"
+        "some first-start definitions will be applied when the upgrade is confirmed"
     );
     if let Some(Step { origin, .. }) = first_restriction(server, name, &deferred) {
         warn!(id = "FMQ9108W", qmgr = %name, "{origin} controls access and needs every node, so this node serves only when all have started");
