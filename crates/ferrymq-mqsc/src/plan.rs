@@ -114,7 +114,7 @@ pub struct Proposal {
 #[must_use]
 pub fn propose(before: &Rehearsal, script: &[ScriptCommand], prune: bool) -> Proposal {
     let from = before.queue_manager();
-    let (alone, mut proposal) = run(before.emptied(), script, true);
+    let (alone, mut proposal) = run(before.emptied(script), script, true);
     if prune {
         proposal.changes = plan(from, alone.queue_manager());
         return proposal;

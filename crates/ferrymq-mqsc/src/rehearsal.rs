@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ferrymq_objects::{
-    Action, Applied, Command, CommandError, Definitions, QueueManager, RuleChange,
+    Action, Applied, Command, CommandError, Definitions, QueueManager, RuleChange, UNICLUS,
 };
 use ferrymq_types::{
     ChannelName, QueueManagerId, QueueManagerName, QueueName, ReasonCode, Timestamp,
@@ -202,10 +202,17 @@ impl Rehearsal {
     }
 
     /// A new queue manager in the same installation: it keeps `REPLICAS`, `UNICLUS` and the addresses of cluster receivers.
-    pub(crate) fn emptied(&self) -> Self {
+    /// If the script sets `UNICLUS`, it joins only then, because routes that are defined before that stay its own.
+    pub(crate) fn emptied(&self, script: &[ScriptCommand]) -> Self {
+        let mut actions = script
+            .iter()
+            .filter_map(|it| it.statement.as_ref().ok()?.action());
+        let joins = actions.any(|it| it.sets_uniform_cluster());
         let (old, mut new) = (self.queue_manager(), Self::new());
         let settings = old.attributes.settings();
-        let kept = settings.iter().filter(|(k, _)| is_of_installation(None, k));
+        let kept = settings
+            .iter()
+            .filter(|(k, _)| is_of_installation(None, k) && !(joins && *k == UNICLUS));
         let attributes = kept.map(|(k, v)| (k, v.clone())).collect();
         let altered = new.apply(Action::AlterQueueManager { attributes });
         altered.expect("a queue manager has these values already");

@@ -98,3 +98,10 @@ fn the_installation_stays() {
     let proposal = propose(&live, &read_script(receiver), true);
     assert_eq!((proposal.wrong, proposal.changes), (vec![], vec![]));
 }
+
+#[test]
+fn regression_routes_that_precede_the_join_are_not_shared() {
+    let script = "DEFINE QLOCAL(FAR) USAGE(XMITQ)\nALTER QMGR UNICLUS(U)";
+    let proposal = propose(&queue_manager(script), &read_script(script), true);
+    assert_eq!(proposal.changes, []);
+}

@@ -64,7 +64,8 @@ pub(super) async fn run(
     }
     let mut result = Ok(());
     if !dry_run && !plan.0.iter().any(Step::blocks) {
-        let removed = plan.0.iter().filter(|step| step.removes()).count();
+        let is_drastic = |step: &&Step| step.removes() || args.prune && step.may_reset();
+        let removed = plan.0.iter().filter(is_drastic).count();
         if removed > 0 && !invocation.options.yes {
             confirm(invocation, removed)?;
         }
@@ -103,6 +104,15 @@ struct Step {
 impl Step {
     const fn removes(&self) -> bool {
         matches!(self.change, Change::Remove(_))
+    }
+
+    /// The queue manager and its system objects return to their defaults even if the file does not name them.
+    fn may_reset(&self) -> bool {
+        match &self.change.definition().subject {
+            Subject::QueueManager => true,
+            Subject::Object { name, .. } => name.starts_with("SYSTEM."),
+            Subject::ChannelRule { .. } | Subject::Authority { .. } => false,
+        }
     }
 
     /// Whether its refusal stops the plan. `--prune` promises to leave a queue or subscription that has messages.
@@ -347,14 +357,13 @@ fn unanswered(invocation: &Invocation, error: ClientError) -> Failure {
 /// Whether the user means it.
 fn confirm(invocation: &Invocation, removed: usize) -> Result<(), Failure> {
     let question = format!(
-        "Remove {}? Type the number: ",
+        "Remove or reset {}? Type the number: ",
         plural(removed, "definition")
     );
     if input::is_terminal() && input::confirms(&invocation.output, &question, &removed.to_string())?
     {
         return Ok(());
     }
-    let text =
-        "removing definitions needs confirmation: pass --yes, or type their number at the prompt";
+    let text = "removing or resetting definitions needs confirmation: pass --yes, or type their number at the prompt";
     Err(Failure::Usage(text.to_owned()))
 }
