@@ -186,3 +186,28 @@ async fn commands_publish_and_subscribe() {
         );
     }
 }
+
+#[tokio::test]
+async fn regression_a_subscription_is_not_deleted_while_its_message_is_in_a_transaction() {
+    let (nodes, client) = Nodes::single(&["DEFINE SUB(S) TOPICSTR('t') DESTCLAS(MANAGED)"]).await;
+    client.put(publication("t", "x")).await.expect("published");
+    let shown = nodes
+        .mqsc(1, 1, "DISPLAY SUB(S) DEST")
+        .await
+        .expect("shown");
+    let queue = shown
+        .split("DEST(")
+        .last()
+        .and_then(|it| it.split(')').next());
+    let session = client.session().await.expect("a session");
+    let unit = session.begin(None).await.expect("begun");
+    let got = session
+        .get(get_from(queue.expect("a DEST")), Some(unit))
+        .await;
+    assert!(got.expect("got").is_some());
+    let refusal = nodes
+        .mqsc(1, 1, "DELETE SUB(S)")
+        .await
+        .expect_err("refused");
+    assert_has(&refusal, "open transactions");
+}

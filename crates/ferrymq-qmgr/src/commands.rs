@@ -12,7 +12,7 @@ mod in_use;
 mod leaving;
 mod managed_queues;
 pub(crate) mod members;
-mod message_class;
+pub(crate) mod message_class;
 mod moving;
 pub(crate) mod order_keys;
 mod own_address;

@@ -44,6 +44,7 @@ pub(super) fn may_delete(action: &Action) -> bool {
 struct Backlog {
     queue: QueueName,
     depth: u64,
+    is_locked: bool,
     /// `None` if the subscription has got another destination.
     subscription: Option<String>,
 }
@@ -101,6 +102,7 @@ impl Executor<'_> {
                            queue,
                            depth,
                            subscription,
+                           ..
                        }| {
             let name = subscription
                 .filter(|it| managed(old, it).is_some_and(|id| managed(new, it) != Some(id)))?;
@@ -177,6 +179,7 @@ impl Executor<'_> {
                 .map(|it| it.as_str().to_owned()),
             queue,
             depth: statistics.depth,
+            is_locked: statistics.uncommitted > 0,
         });
         backlogs.collect()
     }
@@ -205,6 +208,20 @@ impl Executor<'_> {
         let Some(queue) = queue else {
             return Ok(None);
         };
+        // A message that is backed out after the deletion could not be restored.
+        if self
+            .backlogs()
+            .await
+            .iter()
+            .any(|it| it.queue == queue && it.is_locked)
+        {
+            let text = "The subscription has messages in open transactions. Stop its consumers and repeat the command.".to_owned();
+            let message = OperatorMessage {
+                id: "FMQ8319E",
+                text,
+            };
+            return Err(Answer::message(&message, ReasonCode::SUBSCRIPTION_IN_USE).into());
+        }
         let undo = UNDO_WINDOW_DEFAULT;
         let moved = self.move_all(&queue, MoveTo::Nowhere { undo }).await;
         let moved = moved.map_err(|it| self.queue_failure(it, &queue))?;

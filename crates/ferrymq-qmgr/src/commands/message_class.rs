@@ -1,13 +1,26 @@
 //! Refuses `NPMCLASS(HIGH)` together with `REPLICAS`: a switch carries only persistent messages to the next replica.
 
 use ferrymq_mqsc::Answer;
-use ferrymq_objects::{Action, AttributeValue, Definitions, OperatorMessage, Queue};
+use ferrymq_objects::{Action, AttributeValue, Definitions, OperatorMessage, Queue, QueueManager};
 use ferrymq_types::{QueueName, mqrccf};
 
 use super::Executor;
 
 fn is_high(class: Option<&AttributeValue>) -> bool {
     class.and_then(AttributeValue::as_str) == Some("HIGH")
+}
+
+fn has_high(queue: &Queue) -> bool {
+    is_high(queue.setting("NPMCLASS").as_ref())
+}
+
+/// A queue that keeps a single copy from getting `REPLICAS`.
+pub(crate) fn queue_with_high_class(objects: &QueueManager) -> Option<&QueueName> {
+    let mut queues = objects
+        .queues
+        .values()
+        .filter(|_| !objects.attributes.is_replicated());
+    Some(&queues.find(|it| has_high(it))?.base().name)
 }
 
 impl Executor<'_> {
@@ -19,7 +32,6 @@ impl Executor<'_> {
     ) -> Option<Answer> {
         let objects = definitions.queue_managers.get(self.name())?;
         let host = self.server.host();
-        let has_high = |queue: &Queue| is_high(queue.setting("NPMCLASS").as_ref());
         let queue = match action {
             Action::Define {
                 name, attributes, ..
@@ -34,16 +46,8 @@ impl Executor<'_> {
                 let is_new = !objects.queue(&name).is_some_and(has_high);
                 (is_new && (objects.attributes.is_replicated() || gets_replicas)).then_some(name)?
             }
-            _ if action.replicas().is_some_and(|it| !it.is_empty())
-                && !objects.attributes.is_replicated() =>
-            {
-                objects
-                    .queues
-                    .values()
-                    .find(|it| has_high(it))?
-                    .base()
-                    .name
-                    .clone()
+            _ if action.replicas().is_some_and(|it| !it.is_empty()) => {
+                queue_with_high_class(objects)?.clone()
             }
             _ => return None,
         };

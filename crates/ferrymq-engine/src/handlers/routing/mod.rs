@@ -265,7 +265,8 @@ impl RoutingHandler<'_> {
             Persistence::Persistent
                 if queue.definition_type == DefinitionType::TemporaryDynamic =>
             {
-                if !may_demote(self.catalog, queue, &descriptor) {
+                // A sender on another queue manager cannot know that the queue is temporary.
+                if descriptor.hops() == 0 && !may_demote(self.catalog, queue, &descriptor) {
                     let reason = ReasonCode::PERSISTENT_NOT_ALLOWED;
                     return Err(Failure::of(reason, &queue.base.name));
                 }
@@ -393,9 +394,7 @@ pub(crate) fn may_demote(
 ) -> bool {
     // The retry of a subscriber's dead letter may come from another queue manager.
     let is_retry = descriptor.failure.is_some() && is_managed(&queue.base.name);
-    // A sender on another queue manager cannot know that the queue is temporary.
-    let is_remote = descriptor.hops() > 0;
-    is_retry || is_remote || is_of_jms(descriptor) || catalog.is_jms_queue(queue.base.id)
+    is_retry || is_of_jms(descriptor) || catalog.is_jms_queue(queue.base.id)
 }
 
 /// Whether it was put over AMQP, or is a native reply to a JMS request, whose persistence it copies.

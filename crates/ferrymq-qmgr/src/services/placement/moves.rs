@@ -13,6 +13,7 @@ use tracing::info;
 use super::links::{self, Link};
 use super::survey::{is_same_set, is_settled};
 use super::{PlacementService, check_copies};
+use crate::commands::message_class::queue_with_high_class;
 use crate::error::call_error_with;
 use crate::planner::Layout;
 use crate::replication::TAKEOVER_WAIT;
@@ -75,6 +76,11 @@ impl PlacementService {
                 return Err(refused(format!(
                     "{name} was not moved, because it does not run; start {}, and see `ferrymq status`",
                     before.join(", ")
+                )));
+            }
+            if let Some(queue) = queue_with_high_class(&defined) {
+                return Err(refused(format!(
+                    "{name} was not moved, because a move cannot keep the non-persistent messages of {queue}; give that queue NPMCLASS(NORMAL) first"
                 )));
             }
             changed.extend(self.relink(&defined, |link| link.with(&old, &new)).await?);
