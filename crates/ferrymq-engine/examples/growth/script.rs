@@ -102,7 +102,7 @@ fn messaging(rig: &mut Rig) {
     rig.client(Client::AllowOverflow);
     let deep = ferrymq_engine::ObjectName::local(name("DEEP"));
     rig.client(Client::DefaultPersistence(Box::new(
-        ferrymq_engine::Object::Named(deep),
+        Object::Named(deep),
     )));
     let (got, queue) = (cycle(rig, None), name("DEEP"));
     rig.client(Client::MessageLength(name("DEEP"), got.sequence));
