@@ -140,6 +140,9 @@ async fn regression_a_durable_subscription_is_refused_where_the_next_connection_
     assert_has(&site.run(&format!("{subscribe} -m *ANY"), 1).1, advice);
     site.run("sub news/# --wait 1ms -m *ANY", 4);
     site.run(subscribe, 4);
+    entries.push(entry("QM1", &site.target(1)));
+    site.write_table(&entries);
+    site.run(&format!("{subscribe} -m *QM1"), 4);
     entries.push(entry("", &site.target(2)));
     site.write_table(&entries);
     assert_has(&site.run(subscribe, 1).1, advice);

@@ -455,8 +455,10 @@ impl Connection {
         }
         let frame_size_max = open.max_frame_size.0.min(limits.frame_size_max);
         self.shared.writer.set_frame_size_max(frame_size_max);
-        self.is_proton = open.channel_max.0 == open::PROTON_CHANNEL_MAX;
+        let channel_max = open.channel_max.0;
         let request = Box::new(OpenRequest::from_wire(open));
+        // Qpid JMS has the same limit.
+        self.is_proton = channel_max == open::PROTON_CHANNEL_MAX && !request.is_qpid_jms();
         self.shared.is_qpid_jms = request.is_qpid_jms();
         self.ask(Phase::OwnerOpen, Event::OpenRequested(request));
         Ok(())

@@ -44,6 +44,7 @@ impl Caller {
             None => return Ok(()),
             // The addresses of a replicated queue manager lead to no other.
             Some("*") if own.is_replicated() => return Ok(()),
+            Some(group) if group.strip_prefix('*') == Some(own.name.as_str()) => return Ok(()),
             Some("*") => "several addresses without a name".to_owned(),
             Some(group) => format!("the group {group}"),
         };
