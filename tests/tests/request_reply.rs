@@ -278,6 +278,7 @@ fn a_request_that_nobody_answers_ends_with_4_and_leaves_nothing() {
 fn a_request_whose_reply_fails_is_backed_out_and_comes_again() {
     let home = Home::new();
     let dev = Dev::start(&home);
+    dev.define(&["DELETE REDELIVERY('>')"]);
     dev.check(&["put", "DEV.QUEUE.1", "x", "--reply-to", "DEV.QUEUE.2"], 0);
     let once =
         |with: &'static [&'static str]| [&["reply", "DEV.QUEUE.1", "--count", "1"], with].concat();

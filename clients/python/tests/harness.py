@@ -148,6 +148,8 @@ class DevNode(launcher.Dev):
         self.port = int(self.url.rpartition(":")[2])
         self.options = {"url": self.url, "connect_timeout": PATIENCE, "heartbeat_timeout": PATIENCE}
         self._names = (f"TEST.Q{number}" for number in itertools.count())
+        # The tests expect a failed message back at once.
+        self.mqsc("DELETE REDELIVERY('>')")
 
     def mqsc(self, command):
         arguments = [BINARY, "mqsc", "-e", command]

@@ -171,11 +171,11 @@ async fn regression_a_virtual_host_in_the_wrong_case_reaches_no_other_queue_mana
     let config = std::fs::read_to_string(&path).unwrap();
     std::fs::write(path, config.replace(r#"["QM1"]"#, r#"["QM1", "QM2"]"#)).unwrap();
     nodes.bring_up(1).await;
-    for (host, is_refused) in [
-        ("qm2", true),
-        ("QM2", false),
-        ("qm1", false),
-        ("mq1", false),
+    for (host, refusal) in [
+        ("qm2", Some("differs only in case")),
+        ("QM2", None),
+        ("qm1", Some("differs only in case")),
+        ("mq1", Some("several queue managers (QM1, QM2)")),
     ] {
         let fields = [b"\xa1\x03raw\xa1\x03", host.as_bytes()].concat();
         let frames = [
@@ -188,8 +188,9 @@ async fn regression_a_virtual_host_in_the_wrong_case_reaches_no_other_queue_mana
         let reply = String::from_utf8_lossy(&reply);
         assert_eq!(
             reply.contains("2058 MQRC_Q_MGR_NAME_ERROR"),
-            is_refused,
+            refusal.is_some(),
             "{host}: {reply}"
         );
+        assert!(reply.contains(refusal.unwrap_or_default()), "{reply}");
     }
 }

@@ -129,7 +129,7 @@ fn regression_one_refused_command_stops_the_whole_file_and_its_dry_run() {
 
     // A command may rely on an earlier one.
     dev.define(&[
-        "CLEAR TOPICSTR('t') CLTRTYPE(RETAINED)",
+        "CLEAR TOPICSTR('t') CLRTYPE(RETAINED)",
         "DELETE SUB(S)",
         "DEFINE SUB(S) TOPICOBJ(T) DESTCLAS(MANAGED)",
     ]);

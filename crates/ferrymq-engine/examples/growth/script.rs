@@ -101,9 +101,7 @@ fn messaging(rig: &mut Rig) {
     rig.client(Client::AllowInspection);
     rig.client(Client::AllowOverflow);
     let deep = ferrymq_engine::ObjectName::local(name("DEEP"));
-    rig.client(Client::DefaultPersistence(Box::new(
-        Object::Named(deep),
-    )));
+    rig.client(Client::DefaultPersistence(Box::new(Object::Named(deep))));
     let (got, queue) = (cycle(rig, None), name("DEEP"));
     rig.client(Client::MessageLength(name("DEEP"), got.sequence));
     rig.client(Client::Restore { queue, got });

@@ -127,7 +127,7 @@ mod tests {
         replication/mod::check_recovery replication/mod::next_poll replication/placement::replicate_configured
         replication/replica_task::wait security/call::wait_before_answer security/gateway::sign_in
         services/balancing::next_move services/discovery::locate services/dlq/failover::next services/dlq/pages::wait
-        services/placement/create::wait_until services/placement/hand_over::hand_over
+        services/messaging/session::read services/placement/create::wait_until services/placement/hand_over::hand_over
         services/placement/leftovers::final_depth services/placement/moves::wait_settled
         services/placement/survey::layout services/placement::pause services/replication::until_serving
         services/placement/temporary::check_backlogs sessions/evacuation::wait
