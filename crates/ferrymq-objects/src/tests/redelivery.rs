@@ -399,6 +399,7 @@ fn a_policy_comes_back_from_a_snapshot_whole() {
         .filter(|s| s.settable);
     assert_eq!(settable.count(), given.len());
     let mut world = World::new();
+    world.definitions.command_version = Command::VERSION;
     world.policy("A.*.>", &given).unwrap();
     world.policy(">", &[]).unwrap();
     let qmgr = world.definitions.queue_managers.values().next().unwrap();
