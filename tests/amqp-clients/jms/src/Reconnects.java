@@ -1,5 +1,4 @@
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
-import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -20,6 +19,7 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
+import java.util.concurrent.TimeUnit;
 import org.apache.qpid.jms.JmsConnection;
 import org.apache.qpid.jms.JmsConnectionFactory;
 import org.apache.qpid.jms.JmsConnectionListener;
@@ -101,7 +101,7 @@ class Reconnects extends Cases {
     }
 
     private static void await(Semaphore events, int count) throws InterruptedException {
-        assertTrue(events.tryAcquire(count, Node.PATIENCE, MILLISECONDS));
+        assertTrue(events.tryAcquire(count, Node.PATIENCE, TimeUnit.MILLISECONDS));
     }
 
     /** Breaks the connection, and waits until the next one has prefetched a message. */
