@@ -198,7 +198,8 @@ async fn regression_health_names_stranding_members_and_their_channels_are_repair
     let Some(disk) = SmallDisk::mount(nodes.data(2), 384) else {
         return;
     };
-    run(&nodes, "store create --config node2/ferrymq.toml", 0);
+    // The volume hides the file with which `init` allows the first start.
+    std::fs::write(nodes.data(2).join("new-node"), "").unwrap();
     start(&mut nodes).await;
     exchange(&nodes, "first").await;
     check(&nodes.run_line(3, "backup create early"), 3);
