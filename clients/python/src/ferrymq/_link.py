@@ -168,7 +168,7 @@ class Link:
         except ConnectionLostError:
             self.obstacles[unit_id] = balancing.OBSTACLE_TRANSACTION
             try:
-                outcome = await inquiry().resolve(self.host, self._in_doubt_timeout())
+                outcome = await inquiry().resolve(self.host, self._in_doubt_timeout(session))
             finally:
                 del self.obstacles[unit_id]
             if outcome.state != pb.UNIT_OF_WORK_STATE_COMMITTED:
@@ -292,12 +292,12 @@ class Link:
     def _mode(self) -> Reconnect:
         return reconnect_mode(self.settings, self.session.transport.channel)
 
-    def _in_doubt_timeout(self) -> float:
+    def _in_doubt_timeout(self, lost: Session) -> float:
         if self.settings.in_doubt_timeout:
             return self.settings.in_doubt_timeout
         # Waiting is free for a connection that has nowhere else to go.
         mode, named = self._mode(), required_name(self.settings.queue_manager)
-        stays = named or self.session.transport.is_replicated
+        stays = named or lost.transport.is_replicated or lost.stop_was_announced
         pinned = mode == "queue_manager" or (mode == "yes" and stays)
         return _PINNED_IN_DOUBT_SECONDS if pinned else _FAILOVER_IN_DOUBT_SECONDS
 

@@ -69,7 +69,7 @@ class Inquiry:
             # The other members of a uniform cluster answer for one that has handed over.
             # Any other queue manager refuses its id.
             is_group = (connector.settings.queue_manager or "").startswith("*")
-            if is_group and self.transport.identity.queue_manager_id and backoff.remaining():
+            if is_group and backoff.remaining():
                 with contextlib.suppress(MQError):
                     return await self._call(await connector.connect(backoff, self.transport))
             raise

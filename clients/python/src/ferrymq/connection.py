@@ -66,7 +66,7 @@ def connect(
         call_timeout: How long a live node may take to answer a call.
         reconnect_timeout: How long a call keeps trying to reconnect. None: without limit.
         in_doubt_timeout: How long to ask for the outcome of a lost put or commit.
-            Default: 20 if only that queue manager can serve the connection, otherwise 0.5.
+            Default: 0.5 if its node has failed and another queue manager can take over, else 20.
         retry_timeout: How long to retry the first connection. 0: try each address once.
             None: without limit.
         on_disconnect: Called with the cause when the connection is lost.

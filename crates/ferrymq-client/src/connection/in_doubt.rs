@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant, SystemTime};
 
 use bytes::Bytes;
@@ -31,6 +32,8 @@ pub(super) struct Origin {
     identity: HandshakeResponse,
     /// The latest report of a replicated queue manager.
     location: std::sync::Mutex<Option<Location>>,
+    /// Whether the node has said that the queue manager is stopping there, as for a move. It is then expected back.
+    stop_was_announced: AtomicBool,
     /// Shared by all lost calls of the link, so that they need one connection and one backoff.
     resolver: Mutex<Resolver>,
 }
@@ -56,6 +59,7 @@ impl Origin {
             candidate,
             location: identity.location.clone().into(),
             identity,
+            stop_was_announced: AtomicBool::new(false),
             resolver,
         }
     }
@@ -76,20 +80,28 @@ impl Origin {
         *lock(&self.location) = Some(location);
     }
 
-    /// A new connection to this queue manager.
+    /// Notes why the link was lost.
+    pub(super) fn note_loss(&self, cause: ReasonCode) {
+        if matches!(
+            cause,
+            ReasonCode::Q_MGR_STOPPING | ReasonCode::STOPPING | ReasonCode::IN_DOUBT
+        ) {
+            self.stop_was_announced.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// A new connection to this queue manager, also if it has moved to another node.
     async fn dial(&self) -> Result<Client, ClientError> {
-        match self.location() {
-            Some(location) => Ok(self
-                .connector
-                .follow(&self.candidate, &location)
-                .await?
-                .client),
+        let (connector, candidate) = (&self.connector, &self.candidate);
+        let admitted = match self.location() {
+            Some(location) => connector.follow(candidate, &location).await,
             None => {
-                self.connector
-                    .dial(&self.candidate, self.queue_manager(), None)
+                connector
+                    .admit(candidate.clone(), self.queue_manager())
                     .await
             }
-        }
+        };
+        Ok(admitted?.client)
     }
 
     pub(super) fn queue_manager(&self) -> &str {
@@ -97,16 +109,8 @@ impl Origin {
     }
 
     pub(super) fn is_same_queue_manager(&self, other: &Self) -> bool {
-        // Nodes of version 0.1.0 report no identifier, and no name unless the client gave one.
-        let agree = |before: &str, now: &str| before.is_empty() || before == now;
-        if self.queue_manager().is_empty() {
-            return self.candidate.address() == other.candidate.address();
-        }
         self.queue_manager() == other.queue_manager()
-            && agree(
-                &self.identity.queue_manager_id,
-                &other.identity.queue_manager_id,
-            )
+            && self.identity.queue_manager_id == other.identity.queue_manager_id
     }
 
     pub(super) fn in_doubt_timeout(&self) -> Duration {
@@ -115,8 +119,10 @@ impl Origin {
             candidate,
             ..
         } = self;
+        let is_expected_back =
+            self.location().is_some() || self.stop_was_announced.load(Ordering::Relaxed);
         let waits_anyway = connector.reconnect_mode(candidate).is_enabled()
-            && (self.location().is_some() || !connector.can_fail_over(candidate));
+            && (is_expected_back || !connector.can_fail_over(candidate));
         let default = if waits_anyway {
             connector.options().restart_timeout
         } else {
@@ -310,9 +316,7 @@ impl Connection {
     /// The other members of a uniform cluster answer for one that has handed over. Any other queue manager refuses its id.
     async fn ask_heir(&self, doubt: &InDoubt) -> Option<Option<Outcome>> {
         let (origin, link) = (&doubt.origin, self.live_link()?);
-        if origin.identity.queue_manager_id.is_empty()
-            || origin.is_same_queue_manager(link.origin())
-        {
+        if origin.is_same_queue_manager(link.origin()) {
             return None;
         }
         doubt

@@ -164,7 +164,7 @@ pub struct ConnectionOptions {
     /// queue manager, otherwise 20 s.
     pub heartbeat_timeout: Option<Duration>,
     /// How long a put or commit whose answer was lost waits for its queue manager before it is reported in doubt.
-    /// Default: `restart_timeout` if the client has to wait for that queue manager anyway, otherwise 0.5 s.
+    /// Default: 0.5 s if its node has failed and another queue manager can take over, otherwise `restart_timeout`.
     pub in_doubt_timeout: Option<Duration>,
     /// How long a restart may take before lost answers are in doubt; see `in_doubt_timeout`. Default: 20 s.
     pub restart_timeout: Duration,
