@@ -1,92 +1,42 @@
-//! Generates the public types from the frozen descriptors, and private ones for what `proto/` has gained since (ADR 19).
+//! Generates the messages, clients and servers of every file in `proto/`.
 
-mod schema_build;
-
+use std::error::Error;
 use std::path::PathBuf;
 
 use prost::Message as _;
+use prost_build::{Service, ServiceGenerator};
 
-/// RPCs that were added to a service after its first release, by generated file. They get a default body, so that existing
-/// implementations of the server trait still compile. tonic's `generate_default_stubs` would remove the traits' stream types.
-/// The list is frozen with the descriptors.
-const ADDED_RPCS: &[(&str, &[&str])] = &[
-    (
-        "ferrymq.v1.rs",
-        &["handshake", "get_channel_table", "resolve_unit_of_work"],
-    ),
-    ("ferrymq.replica.v1.rs", &["inspect", "digest_rows"]),
-    (
-        "ferrymq.raft.v1.rs",
-        &["get_voter_report", "report_lost_entry"],
-    ),
-    (
-        "ferrymq.admin.v1.rs",
-        &[
-            "describe_backup",
-            "list_copies",
-            "recover_from_copy",
-            "preview_edit",
-            "list_messages",
-            "find_messages",
-            "count_messages",
-            "import_messages",
-            "describe_log",
-            "preview_definition",
-            "count_causes",
-            "search_log",
-            "list_rule_hits",
-            "list_uniform_clusters",
-            "list_connections",
-            "list_channel_errors",
-            "describe_node",
-            "list_backups",
-        ],
-    ),
-];
+const ROOT: &str = "../../proto";
 
-/// Generated modules that use the codec of `src/codec.rs`, by generated file.
-const OWN_CODEC: &[(&str, &str)] = &[("ferrymq.v1.rs", "messaging_server")];
-
-fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let set = schema_build::generate(tonic_prost_build::configure(), &["ferrymq.storage.v1"])?;
+fn main() -> Result<(), Box<dyn Error>> {
+    println!("cargo:rerun-if-changed={ROOT}");
+    let files: Vec<_> = glob::glob(&format!("{ROOT}/**/*.proto"))?.collect::<Result<_, _>>()?;
+    let descriptors = protox::compile(files, [ROOT])?;
     let out = PathBuf::from(std::env::var("OUT_DIR")?);
-    // Served by reflection and compared by the test of the schema's rules.
-    std::fs::write(out.join("descriptor_set.bin"), set.encode_to_vec())?;
-    // Byte fields become `Bytes`: no copy out of the receive buffer.
-    tonic_prost_build::configure()
-        .bytes(".")
-        .compile_fds(schema_build::frozen()?)?;
-    for (file, methods) in ADDED_RPCS {
-        let mut code = std::fs::read_to_string(out.join(file))?;
-        for method in *methods {
-            add_default_body(&mut code, method)
-                .ok_or_else(|| format!("{file} has no server method {method}"))?;
-        }
-        std::fs::write(out.join(file), code)?;
-    }
-    for (file, module) in OWN_CODEC {
-        let mut code = std::fs::read_to_string(out.join(file))?;
-        use_own_codec(&mut code, module).ok_or_else(|| format!("{module} has no codec"))?;
-        std::fs::write(out.join(file), code)?;
-    }
+    // For reflection, and for the test that no released field is lost.
+    std::fs::write(out.join("descriptor_set.bin"), descriptors.encode_to_vec())?;
+    // Where message bodies travel, byte fields become `Bytes`, which need no copy out of the receive buffer.
+    let packages = [
+        "v1", "admin", "channel", "gossip", "raft", "replica", "storage",
+    ];
+    prost_build::Config::new()
+        .bytes(packages.map(|it| format!(".ferrymq.{it}")))
+        .service_generator(Box::new(Services))
+        .compile_fds(descriptors)?;
     Ok(())
 }
 
-fn use_own_codec(code: &mut String, module: &str) -> Option<()> {
-    const DEFAULT: &str = "tonic_prost::ProstCodec";
-    let start = code.find(&format!("\npub mod {module} {{"))?;
-    let end = start + code[start..].find("\n}")?;
-    let text = Some(&code[start..end]).filter(|text| text.contains(DEFAULT))?;
-    let text = text.replace(DEFAULT, "crate::codec::CopyingCodec");
-    code.replace_range(start..end, &text);
-    Some(())
-}
+/// tonic's generator, except that the `Messaging` server uses the codec of `src/codec.rs`.
+struct Services;
 
-fn add_default_body(code: &mut String, method: &str) -> Option<()> {
-    // The client's method of this name follows `pub`, the trait's its indentation.
-    let start = code.find(&format!("  async fn {method}("))?;
-    let end = start + code[start..].find(';')?;
-    let body = format!(" {{ drop(request); Err(tonic::Status::unimplemented({method:?})) }}");
-    code.replace_range(end..=end, &body);
-    Some(())
+impl ServiceGenerator for Services {
+    fn generate(&mut self, service: Service, code: &mut String) {
+        let client = tonic_prost_build::configure().build_server(false);
+        client.service_generator().generate(service.clone(), code);
+        let mut server = tonic_prost_build::configure().build_client(false);
+        if service.name == "Messaging" {
+            server = server.codec_path("crate::codec::CopyingCodec");
+        }
+        server.service_generator().generate(service, code);
+    }
 }

@@ -18,7 +18,7 @@ mod support;
 
 use ferrymq_metadata::conformance::{Empty, raft_storage};
 use ferrymq_metadata::{InitializeError, MetadataConfig, ProposeError, Role};
-use ferrymq_objects::{Author, Command};
+use ferrymq_objects::Command;
 use ferrymq_tests::command_line::assert_has;
 use ferrymq_tests::warnings::MEMBERS_CHANGE;
 use ferrymq_types::ReasonCode;
@@ -121,7 +121,7 @@ async fn inv_i2_the_same_request_from_three_nodes_takes_effect_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn inv_r7_what_is_new_is_used_once_the_last_node_understands_it() {
+async fn a_new_cluster_enables_the_newest_commands_while_a_node_is_down() {
     let Cold {
         mut cluster,
         listeners,
@@ -131,36 +131,9 @@ async fn inv_r7_what_is_new_is_used_once_the_last_node_understands_it() {
         cluster.run(id, listeners.next().unwrap()).await;
     }
     assert_eq!(cluster.node(1).bootstrap().await, Ok(true));
-    // Nobody knows which release the third node has.
-    cluster.node(1).propose(&create()).await.unwrap();
-    let by_ann = |number| {
-        let command = define(number);
-        let name = "CN=ann".to_owned();
-        let author = Some(Author { name, seen: 0 });
-        let (time, request) = (command.time, command.request);
-        Command::new(command.queue_manager, time, request, author, command.action)
-    };
-    let refused = cluster.node(2).propose(&by_ann(1)).await.unwrap_err();
-    assert_eq!(refused.reason(), ReasonCode::NODES_TOO_OLD, "{refused}");
-    let answers = cluster.node(2).propose_all(&[by_ann(4), define(2)]).await;
-    assert!(matches!(answers[..], [Err(_), Ok(_)]), "{answers:?}");
-    // An older node would stop at such an entry, even if it is refused.
-    let applied = cluster.node(2).current().await.unwrap();
-    assert!(applied.remembered.iter().all(|it| it.outcome.is_ok()));
+    cluster.is_upgraded(2).await;
     cluster.run(3, listeners.next().unwrap()).await;
-    let reached = async {
-        let node = cluster.node(2);
-        while node.members().await.members.iter().any(|m| !m.reachable) {
-            tokio::task::yield_now().await;
-        }
-    };
-    tokio::time::timeout(LONG, reached).await.unwrap();
-    // The command waits until the leader has asked the third node again.
-    let done = cluster.node(2).propose(&by_ann(3)).await.unwrap();
-    for id in 1..=3 {
-        cluster.is_upgraded(id).await;
-    }
-    assert!(has(&*cluster.agreed(done.index).await, 3));
+    cluster.is_upgraded(3).await;
     cluster.end().await;
 }
 

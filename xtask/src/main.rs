@@ -81,7 +81,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ),
     (
         "upgrade",
-        "upgrade three nodes of any release under load: --from OLD_BINARY [--to NEW_BINARY]",
+        "upgrade three nodes of the last release under load: --from OLD_BINARY [--to NEW_BINARY]",
     ),
     (
         "dist",
@@ -305,7 +305,7 @@ fn execute(command: &str, options: &Options) -> Result<ExitCode, Outcome> {
                 Some(binary) => binary.clone(),
                 None => build::development(&workspace)?,
             };
-            upgrade::run(&workspace, old, &new)?;
+            upgrade::run(old, &new)?;
         }
         "docs" => suites::docs(&workspace)?,
         _ => return Err(Outcome::Usage(format!("unknown command {command}"))),

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use ferrymq_message::Message;
 use ferrymq_mqsc::Command;
+use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::v1::messaging_client::MessagingClient;
 use ferrymq_types::{MESSAGE_LENGTH_MAX, QueueName, ReasonCode};
 use futures::TryStreamExt as _;
@@ -14,7 +15,6 @@ use tonic::{Response, Status};
 use crate::error::{Error, Result};
 use crate::mqsc::{self, Object};
 use crate::node::Principal;
-use crate::schema::admin::v1 as pb;
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 const RESPONSE_BYTES_MAX: usize = MESSAGE_LENGTH_MAX as usize + (1 << 20);
@@ -221,22 +221,10 @@ impl Client {
     }
 
     /// Creates a redrive job and starts it.
-    pub(crate) async fn start_job(&self, mut plan: pb::PlanJobRequest) -> Result<pb::Job> {
+    pub(crate) async fn start_job(&self, plan: pb::PlanJobRequest) -> Result<pb::Job> {
         let qmgr = plan.queue_manager.clone();
-        let mut planned = call(self.dlq().plan_job(plan.clone())).await;
-        // A node of an older release refuses a last position.
-        if planned
-            .as_ref()
-            .is_err_and(|error| error.reason == Some(ReasonCode::OPTIONS_ERROR))
-            && plan
-                .filter
-                .as_mut()
-                .and_then(|it| it.last_position.take())
-                .is_some()
-        {
-            planned = call(self.dlq().plan_job(plan)).await;
-        }
-        let id = planned?.job.unwrap_or_default().id;
+        let planned = call(self.dlq().plan_job(plan)).await?;
+        let id = planned.job.unwrap_or_default().id;
         let started = self.control_job(&qmgr, id, "resume").await;
         if started
             .as_ref()
@@ -278,7 +266,7 @@ impl Client {
         if search.event.is_some() || search.user.is_some() || search.until_ms.is_some() {
             return Ok(call(self.dlq().search_log(search)).await?.entries);
         }
-        // Nodes of older releases have this call too.
+        // Unlike a search, this has no limit.
         self.log(pb::ListAccountRequest {
             queue_manager: search.queue_manager,
             ..search.entries.unwrap_or_default()

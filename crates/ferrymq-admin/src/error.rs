@@ -23,7 +23,6 @@ pub(crate) struct Error {
     pub(crate) text: String,
     /// A node has answered that it did not carry the request out.
     is_declined: bool,
-    is_of_older_release: bool,
 }
 
 impl Error {
@@ -34,7 +33,6 @@ impl Error {
             object: None,
             text: text.into(),
             is_declined: false,
-            is_of_older_release: false,
         }
     }
 
@@ -106,11 +104,6 @@ impl Error {
         }
     }
 
-    /// Whether the node that was asked does not know the call.
-    pub(crate) fn is_of_older_release(&self) -> bool {
-        self.is_of_older_release
-    }
-
     /// The member of a uniform cluster at which a refused call is to be repeated.
     ///
     /// # Errors
@@ -176,12 +169,6 @@ impl std::error::Error for Error {}
 
 impl From<Status> for Error {
     fn from(status: Status) -> Self {
-        if status.code() == Code::Unimplemented {
-            return Self {
-                is_of_older_release: true,
-                ..Self::conflict("the node runs an older release, which cannot do this")
-            };
-        }
         let error = CallError::from_status(&status);
         Self {
             object: error.object,

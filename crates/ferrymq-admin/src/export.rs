@@ -57,7 +57,7 @@ impl Export {
             export.start += &line(qmgr, part);
             if export.start.len() > READ_AHEAD_BYTES {
                 let counts = client.state_counts(qmgr, queue).await?;
-                export.skipped = export.skipped.max(counts.unwrap_or_default().locked);
+                export.skipped = export.skipped.max(counts.locked);
                 export.rest = Some(stream);
                 break;
             }

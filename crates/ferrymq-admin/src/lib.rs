@@ -25,8 +25,6 @@ mod secret;
 mod selection;
 mod sessions;
 
-include!(concat!(env!("OUT_DIR"), "/schema.rs"));
-
 use std::sync::Arc;
 
 use axum::Router;

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use ferrymq_authority::Permission;
+use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::admin_v1::move_messages_request::To;
 use futures::future::join_all;
 use futures::stream::BoxStream;
@@ -22,7 +23,6 @@ use crate::listing::REMOVED_QUEUE;
 use crate::monitor::Monitor;
 use crate::node::Principal;
 use crate::runtime::{Tasks, lock, now_ms};
-use crate::schema::admin::v1 as pb;
 use crate::secret;
 
 /// How long discarded messages can be restored by default.

@@ -12,8 +12,6 @@ use bytes::Bytes;
 use ferrymq_proto::v1;
 use ferrymq_proto::v1::messaging_client::MessagingClient;
 use ferrymq_types::ReasonCode;
-use prost::Message as _;
-use tonic::metadata::BinaryMetadataValue;
 use tonic::service::Routes;
 
 use crate::client::{call, messaging};
@@ -128,16 +126,13 @@ async fn resolve(
     unit_of_work_id: Bytes,
     sent: Instant,
 ) -> Result<Option<v1::PutResponse>> {
-    let mut request = tonic::Request::new(v1::ResolveUnitOfWorkRequest {
+    let request = v1::ResolveUnitOfWorkRequest {
         queue_manager: put.queue_manager.clone(),
         unit_of_work_id,
         age_ms: u64::try_from(sent.elapsed().as_millis()).unwrap_or(u64::MAX),
+        put: Some(described(put)),
         ..Default::default()
-    });
-    let described = BinaryMetadataValue::from_bytes(&described(put).encode_to_vec());
-    request
-        .metadata_mut()
-        .insert_bin("ferrymq-lost-put-bin", described);
+    };
     let outcome = call(client.resolve_unit_of_work(request)).await?;
     match outcome.state() {
         v1::UnitOfWorkState::Committed => Ok(Some(v1::PutResponse {

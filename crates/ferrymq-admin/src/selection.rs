@@ -42,15 +42,9 @@ impl Filter {
         if self.cause_hash.is_some() && self.cause_text.is_some() {
             return Err(Error::invalid("give cause_hash or cause_text, not both"));
         }
-        // A node of an older release ignores the text, and without a hash would select every message.
-        let of_text = self
-            .cause_text
-            .as_deref()
-            .map(ferrymq_deadletter::cause_hash);
         let cause_hash = self
             .cause_hash
             .map(|hash| u64::from_str_radix(&hash, 16))
-            .or(of_text.map(Ok))
             .transpose();
         let subscriber = self.origin.as_deref().and_then(origin_selector);
         let origin_queue = self.origin.filter(|_| subscriber.is_none());

@@ -4,7 +4,6 @@ use ferrymq_types::amqp::TEMPORARY_TOPIC_PREFIX;
 
 /// The kinds of destination that JMS has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum NodeKind {
     /// A queue.
     Queue,
@@ -43,7 +42,6 @@ impl NodeKind {
 
 /// A destination. Its names are not checked.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Address {
     /// What it is.
     pub kind: NodeKind,

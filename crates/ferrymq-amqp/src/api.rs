@@ -9,7 +9,6 @@ use crate::{AttachRequest, Credentials, Endpoint, Error, Fault, OpenRequest, Ter
 
 /// What happened on a connection. Handle events in order; answers may come later and in any order.
 #[derive(Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Event {
     /// The peer said who it is. Input pauses until [`Command::Authenticate`].
     AuthenticationRequested(Credentials),
@@ -103,7 +102,6 @@ impl Event {
 
 /// What the owner has decided.
 #[derive(Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Command {
     /// Answers [`Event::AuthenticationRequested`].
     Authenticate(Verdict),
@@ -168,7 +166,6 @@ pub enum Command {
 
 /// Why a command had no effect. Each can result from a race with the peer; the connection goes on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum CommandError {
     /// The link or the connection has ended, or does not expect this command.
     #[error("the link or connection has ended or does not expect this command")]
@@ -183,7 +180,6 @@ pub enum CommandError {
 
 /// How a connection ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Ending {
     /// By [`Command::Close`].
     Closed,
@@ -197,7 +193,6 @@ pub enum Ending {
 
 /// How a link ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum LinkEnding {
     /// The peer detached it, which keeps a durable subscription. Answer with [`Command::Detach`].
     Detached(Option<Error>),
@@ -270,7 +265,6 @@ pub(crate) enum Subject {
 
 /// What becomes of a delivery (3.4).
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Outcome {
     /// It was processed.
     Accepted,

@@ -161,7 +161,6 @@ impl Error {
 
 /// What a peer speaks in place of AMQP 1.0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum Protocol {
     /// The protocol of most RabbitMQ clients, or one of its relatives.
     #[error("AMQP 0-9-1 or another version before 1.0; use an AMQP 1.0 client")]
@@ -179,7 +178,6 @@ pub enum Protocol {
 
 /// What a peer did that ended its connection.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum Fault {
     /// The protocol header is not that of AMQP 1.0.
     #[error("the peer speaks {0}")]

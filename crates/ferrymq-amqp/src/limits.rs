@@ -6,7 +6,6 @@ use ferrymq_types::{MESSAGE_LENGTH_MAX, UNIT_OF_WORK_MESSAGES_DEFAULT};
 
 /// The limits of one connection. Nothing is allocated in advance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Limits {
     /// Bytes of a frame once the connection is open. Default 256 KiB.
     pub frame_size_max: u32,

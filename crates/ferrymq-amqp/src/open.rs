@@ -25,7 +25,6 @@ const CAPABILITIES: [&str; 4] = [
 
 /// What a peer says about itself when it opens a connection. None of it is verified.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct OpenRequest {
     /// Its name; the JMS client id.
     pub container_id: String,
@@ -71,7 +70,6 @@ impl OpenRequest {
 
 /// Another listener, for a redirect or a failover list.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Endpoint {
     /// The DNS name or IP address.
     pub host: String,

@@ -12,7 +12,6 @@ use crate::wire::{Writer, decode};
 
 /// A SASL mechanism.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Mechanism {
     /// A user and a password (RFC 4616).
     Plain,
@@ -64,7 +63,6 @@ impl Mechanism {
 
 /// Who a peer claims to be. `Debug` shows no secret.
 #[derive(Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Credentials {
     /// It skipped SASL, as rhea and go-amqp do without a user. This is reported whichever mechanisms are offered.
     Absent,
@@ -102,7 +100,6 @@ impl fmt::Debug for Credentials {
 
 /// The owner's judgement of [`Credentials`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Verdict {
     /// The peer may go on.
     Accepted,

@@ -71,7 +71,6 @@ impl Filter {
 
 /// The peer's part in a link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Role {
     /// It sends messages.
     Producer,
@@ -84,7 +83,6 @@ pub enum Role {
 
 /// A link that the peer wants.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct AttachRequest {
     /// Its id from now on.
     pub link: LinkId,
@@ -104,7 +102,6 @@ pub struct AttachRequest {
 
 /// Our end of a link: where a producer's messages go, or where a consumer's come from.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Terminus {
     /// The address. A producer that has none and is not dynamic names a destination in each message.
     pub address: Option<String>,

@@ -19,7 +19,6 @@ pub type Addressed<'a> = (&'a QueueName, Option<&'a QueueManagerName>);
 
 /// One check of a message that a channel receives.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Need {
     /// Whether it is asked of the user that the message names, and not of the channel's.
     pub of_message_user: bool,

@@ -32,7 +32,6 @@ const OF_QUEUE_MANAGERS: [Setting; 3] = [
 
 /// A restriction that cannot be enforced.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Unenforceable {
     /// The setting and the reason.
     pub cause: String,

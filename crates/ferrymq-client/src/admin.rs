@@ -149,7 +149,7 @@ impl Admin<'_> {
             directory: directory.to_owned(),
         };
         let client = self.client;
-        Ok(call!(client, administration.describe_backup(request), or_default)?.copies)
+        Ok(call!(client, administration.describe_backup(request))?.copies)
     }
 
     /// Every message of every queue of `queue_manager`. Reads and changes nothing.

@@ -4,38 +4,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ferrymq_proto::admin_v1::{
-    CreateJoinTokenRequest, CreateSnapshotRequest, MoveLeadershipRequest, RemoveMemberRequest,
-    RemoveMemberResponse,
+    CreateClusterBackupRequest, CreateClusterBackupResponse, CreateJoinTokenRequest,
+    CreateSnapshotRequest, GetLogLevelRequest, ListReleasesRequest, MoveLeadershipRequest,
+    RemoveMemberRequest, RemoveMemberResponse, SetLogLevelRequest,
 };
 
 use crate::connect::call;
-use crate::schema::admin::v1::CreateClusterBackupRequest;
-use crate::schema::admin::v1::{GetLogLevelRequest, ListReleasesRequest, SetLogLevelRequest};
-use crate::{CallError, Client, ClientError, ReasonCode};
-
-/// A backup of all queue managers at one consistent cut.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct ClusterBackup {
-    /// One for each node that was reachable.
-    pub parts: Vec<BackupPart>,
-    /// How long the channels were paused, at most.
-    pub paused: Duration,
-}
-
-/// The part of a [`ClusterBackup`] that one node has written.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct BackupPart {
-    /// The name of the node.
-    pub node: String,
-    /// On the node's machine.
-    pub directory: String,
-    /// The queue managers in it. No other part has them.
-    pub queue_managers: Vec<String>,
-    /// The size of its files.
-    pub bytes: u64,
-}
+use crate::{Client, ClientError};
 
 /// Changes of the cluster, over a client's connection to any of its nodes. Nodes are called by name or by number.
 #[derive(Debug)]
@@ -88,43 +63,36 @@ impl Cluster<'_> {
     ///
     /// # Errors
     /// [`ClientError::Refused`], such as 2035, or 3008 with the node or queue manager that failed.
-    pub async fn create_backup(&self, directory: &str) -> Result<ClusterBackup, ClientError> {
+    pub async fn create_backup(
+        &self,
+        directory: &str,
+    ) -> Result<CreateClusterBackupResponse, ClientError> {
         let request = CreateClusterBackupRequest {
             directory: directory.to_owned(),
         };
-        let made = call!(self.client, membership.create_cluster_backup(request))?;
-        let parts = made.parts.into_iter().map(|part| BackupPart {
-            node: part.node,
-            directory: part.directory,
-            queue_managers: part.queue_managers,
-            bytes: part.bytes,
-        });
-        Ok(ClusterBackup {
-            parts: parts.collect(),
-            paused: Duration::from_millis(made.paused_ms),
-        })
+        call!(self.client, membership.create_cluster_backup(request))
     }
 
-    /// The release of each node that is up, by node id. Empty if the connected node is older than 0.3.0.
+    /// The release of each node that is up, by node id.
     ///
     /// # Errors
     /// [`ClientError::Refused`], such as 2035.
     pub async fn releases(&self) -> Result<BTreeMap<u64, String>, ClientError> {
         let request = ListReleasesRequest {};
-        let answer = call!(self.client, diagnostics.list_releases(request), or_default)?;
+        let answer = call!(self.client, diagnostics.list_releases(request))?;
         Ok(answer.releases.into_iter().collect())
     }
 
     /// The name and the log level of `node`, or of the connected node if that is empty.
     ///
     /// # Errors
-    /// [`ClientError::Refused`], such as 2035, 3008 for an unknown node, or 9015 for one of an older release.
+    /// [`ClientError::Refused`], such as 2035, or 3008 for an unknown node.
     pub async fn log_level(&self, node: &str) -> Result<(String, String), ClientError> {
         let request = GetLogLevelRequest {
             node: node.to_owned(),
         };
-        let answer = call!(self.client, diagnostics.get_log_level(request), or_default)?;
-        Ok((answering_node(answer.node)?, answer.level))
+        let answer = call!(self.client, diagnostics.get_log_level(request))?;
+        Ok((answer.node, answer.level))
     }
 
     /// Sets the log level of a node until it restarts or receives SIGHUP, and returns the node's name.
@@ -136,7 +104,7 @@ impl Cluster<'_> {
             node: node.to_owned(),
             level: level.to_owned(),
         };
-        answering_node(call!(self.client, diagnostics.set_log_level(request), or_default)?.node)
+        Ok(call!(self.client, diagnostics.set_log_level(request))?.node)
     }
 
     /// Has the node make a snapshot of its definitions, and returns the last log entry that is in it.
@@ -147,14 +115,4 @@ impl Cluster<'_> {
         let request = CreateSnapshotRequest {};
         Ok(call!(self.client, membership.create_snapshot(request))?.index)
     }
-}
-
-/// The name is empty if the connected node lacks the call.
-fn answering_node(name: String) -> Result<String, ClientError> {
-    if !name.is_empty() {
-        return Ok(name);
-    }
-    let mut error = CallError::new(ReasonCode::NODES_TOO_OLD, None, None);
-    "the connected node runs an older release, which reads log.level only at its start; connect to an upgraded one".clone_into(&mut error.text);
-    Err(ClientError::Refused(error))
 }

@@ -4,29 +4,28 @@ use core::future::Future;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use tonic::metadata::{AsciiMetadataValue, BinaryMetadataValue};
+use tonic::metadata::AsciiMetadataValue;
 use tonic::service::Interceptor;
 use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Channel as GrpcChannel;
 use tonic::{Code, Request, Response, Status};
 
 use ferrymq_proto::admin_v1::admin_client::AdminClient;
+use ferrymq_proto::admin_v1::cluster_client::ClusterClient;
+use ferrymq_proto::admin_v1::diagnostics_client::DiagnosticsClient;
+use ferrymq_proto::admin_v1::dlq_client::DlqClient;
 use ferrymq_proto::admin_v1::monitor_client::MonitorClient;
 use ferrymq_proto::admin_v1::placement_client::PlacementClient;
+use ferrymq_proto::admin_v1::plans_client::PlansClient;
 use ferrymq_proto::admin_v1::replication_client::ReplicationClient;
-use ferrymq_proto::v1::PutRequest;
+use ferrymq_proto::admin_v1::upgrades_client::UpgradesClient;
+use ferrymq_proto::admin_v1::xa_client::XaClient;
 use ferrymq_proto::v1::messaging_client::MessagingClient;
 use ferrymq_tls::{ClientFiles, ClientTls, ServerRule};
 use ferrymq_transport::{ConnectError, Connection, connect};
 use ferrymq_types::{ChannelName, MESSAGE_LENGTH_MAX};
 
 use crate::error::is_unknown_call;
-use crate::schema::admin::v1::cluster_client::ClusterClient;
-use crate::schema::admin::v1::diagnostics_client::DiagnosticsClient;
-use crate::schema::admin::v1::dlq_client::DlqClient;
-use crate::schema::admin::v1::plans_client::PlansClient;
-use crate::schema::admin::v1::upgrades_client::UpgradesClient;
-use crate::schema::admin::v1::xa_client::XaClient;
 use crate::{Admin, ClientError, Cluster, ConnectionError, Credentials, Dlq, ServerUrl};
 
 /// Bytes of a gRPC message beside the data of the message that it carries: descriptor, headers, framing.
@@ -138,7 +137,6 @@ pub(crate) struct Introduction {
     queue_manager: Option<AsciiMetadataValue>,
     authorization: Option<AsciiMetadataValue>,
     group: Option<AsciiMetadataValue>,
-    lost_put: Option<BinaryMetadataValue>,
 }
 
 impl Introduction {
@@ -185,9 +183,6 @@ impl Interceptor for Introduction {
             if let Some(value) = value {
                 metadata.insert(key, value.clone());
             }
-        }
-        if let Some(put) = &self.lost_put {
-            metadata.insert_bin("ferrymq-lost-put-bin", put.clone());
         }
         Ok(request)
     }
@@ -288,13 +283,6 @@ impl Client {
     #[must_use]
     pub fn with_queue_manager(mut self, name: &str) -> Self {
         self.introduction.queue_manager = ascii(name).filter(|name| !name.is_empty());
-        self
-    }
-
-    /// This client for the outcome of a put with this destination.
-    pub(crate) fn with_lost_put(mut self, put: Option<&PutRequest>) -> Self {
-        let encoded = put.map(prost::Message::encode_to_vec);
-        self.introduction.lost_put = encoded.as_deref().map(BinaryMetadataValue::from_bytes);
         self
     }
 

@@ -10,44 +10,11 @@ use ferrymq_proto::admin_v1::{
     ListGroupsRequest, ListJobsRequest, MoveMessagesRequest, MoveMessagesResponse, PlanJobRequest,
     PreviewEditRequest, PreviewEditResponse, ReadMessageRequest, ReadMessageResponse,
 };
+use ferrymq_proto::admin_v1::{MoveClusterMessagesRequest, MoveClusterMessagesResponse};
 use ferrymq_types::MessageId;
 
 use crate::connect::call;
-use crate::schema::admin::v1::{MoveClusterMessagesRequest, MoveClusterMessagesResponse};
 use crate::{Client, ClientError, Responses};
-
-/// Similar dead letters, with the subscription where they failed.
-#[derive(Debug, Clone, PartialEq)]
-#[non_exhaustive]
-pub struct DeadLetterGroup {
-    /// Their queue, origin queue, cause and count.
-    pub group: DeadGroup,
-    /// The topic string, if the origin queue belongs to a managed subscription.
-    pub topic: Option<String>,
-    /// The name of that subscription, if the application gave it one.
-    pub subscription: Option<String>,
-}
-
-impl DeadLetterGroup {
-    fn new(sent: crate::schema::admin::v1::DeadGroup) -> Self {
-        Self {
-            topic: Some(sent.origin_topic).filter(|it| !it.is_empty()),
-            subscription: Some(sent.origin_subscription).filter(|it| !it.is_empty()),
-            group: DeadGroup {
-                queue: sent.queue,
-                origin_queue: sent.origin_queue,
-                origin_queue_manager: sent.origin_queue_manager,
-                reason: sent.reason,
-                cause_hash: sent.cause_hash,
-                cause: sent.cause,
-                count: sent.count,
-                oldest_ms: sent.oldest_ms,
-                newest_ms: sent.newest_ms,
-                first_position: sent.first_position,
-            },
-        }
-    }
-}
 
 /// A move on every member of a uniform cluster. Dropping it ends the move.
 #[derive(Debug)]
@@ -92,18 +59,6 @@ impl Dlq<'_> {
     /// # Errors
     /// [`ClientError::Refused`], such as 2035 or 2058.
     pub async fn groups(&self, queue_manager: &str) -> Result<Vec<DeadGroup>, ClientError> {
-        let groups = self.groups_with_subscriptions(queue_manager).await?;
-        Ok(groups.into_iter().map(|it| it.group).collect())
-    }
-
-    /// As [`Dlq::groups`], with the topic and subscription of each. A node of release 0.2.0 names none.
-    ///
-    /// # Errors
-    /// As [`Dlq::groups`].
-    pub async fn groups_with_subscriptions(
-        &self,
-        queue_manager: &str,
-    ) -> Result<Vec<DeadLetterGroup>, ClientError> {
         let request = ListGroupsRequest {
             queue_manager: queue_manager.to_owned(),
         };
@@ -111,9 +66,9 @@ impl Dlq<'_> {
         let mut pages = Responses::new(stream, self.client.deadline());
         let mut groups = Vec::new();
         while let Some(page) = pages.next().await? {
-            groups.extend(page.groups.into_iter().map(DeadLetterGroup::new));
+            groups.extend(page.groups);
         }
-        groups.sort_by(|a, b| a.group.queue.cmp(&b.group.queue));
+        groups.sort_by(|a, b| a.queue.cmp(&b.queue));
         Ok(groups)
     }
 

@@ -39,8 +39,6 @@ mod stream;
 mod upgrade;
 mod xa;
 
-include!(concat!(env!("OUT_DIR"), "/schema.rs"));
-
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// Requests and responses, as they travel.
@@ -53,7 +51,7 @@ pub use address::{ServerUrl, ServerUrlError};
 pub use admin::{Admin, COMMANDS_TOGETHER_MAX};
 pub use auth::Auth;
 pub use ccdt::{CcdtSource, QueueManagerSelector};
-pub use cluster::{BackupPart, Cluster, ClusterBackup};
+pub use cluster::Cluster;
 pub use connect::{Client, ConnectOptions};
 pub use connection::{
     Connection, Get, InDoubt, MessageConsumer, Outcome, Put, QueueHandle, Receipt, RequestHandle,
@@ -64,7 +62,7 @@ pub use connector::{
     Route,
 };
 pub use credentials::Credentials;
-pub use dlq::{ClusterMove, DeadLetterGroup, Dlq};
+pub use dlq::{ClusterMove, Dlq};
 pub use error::ClientError;
 pub use ferrymq_proto::status::CallError;
 pub use ferrymq_proto::{properties_from_wire, properties_to_wire};
@@ -79,8 +77,7 @@ pub use session::{
     Session, Subscription, reply_to,
 };
 pub use stream::Responses;
-pub use upgrade::UpgradeState;
-pub use xa::{BranchAction, XaBranch};
+pub use xa::BranchAction;
 
 /// Locks a mutex whose value stays valid if a holder panics.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -1,7 +1,5 @@
 //! Calls that stand alone: put, get, browse, and what became of a unit of work.
 
-use tonic::{Code, Response};
-
 use ferrymq_proto::v1::balancing_client::BalancingClient;
 use ferrymq_proto::v1::discovery_client::DiscoveryClient;
 use ferrymq_proto::v1::{
@@ -12,30 +10,15 @@ use ferrymq_proto::v1::{
 };
 
 use crate::connect::call;
-use crate::error::is_unknown_call;
 use crate::{Client, ClientError, Responses};
 
 impl Client {
-    /// Asks the queue manager to admit the client and to identify itself. For a node too old to do so, the answer only repeats
-    /// the requested name.
+    /// Asks the queue manager to admit the client and to identify itself.
     ///
     /// # Errors
     /// [`ClientError::Refused`], such as 2035 or 2058.
     pub async fn handshake(&self) -> Result<HandshakeResponse, ClientError> {
-        let request = self.request(HandshakeRequest::default());
-        let mut messaging = self.messaging();
-        let call = async {
-            match messaging.handshake(request).await {
-                Err(status) if status.code() == Code::Unimplemented => {
-                    Ok(Response::new(HandshakeResponse {
-                        queue_manager: self.queue_manager().unwrap_or_default().to_owned(),
-                        ..HandshakeResponse::default()
-                    }))
-                }
-                answer => answer,
-            }
-        };
-        Box::pin(self.answer(call)).await
+        call!(self, messaging.handshake(HandshakeRequest::default()))
     }
 
     /// Where this client's queue manager runs; `None` unless it is replicated.
@@ -56,19 +39,12 @@ impl Client {
         Ok(answer.await?.location)
     }
 
-    /// `None` if the node is too old to balance applications.
     pub(crate) async fn await_move(
         &self,
         request: AwaitMoveRequest,
-    ) -> Result<Option<AwaitMoveResponse>, ClientError> {
+    ) -> Result<AwaitMoveResponse, ClientError> {
         let mut balancing = BalancingClient::new(self.service());
-        let call = async {
-            match balancing.await_move(request).await {
-                Err(status) if is_unknown_call(&status) => Ok(Response::new(None)),
-                answer => answer.map(|answer| answer.map(Some)),
-            }
-        };
-        Box::pin(self.answer(call)).await
+        Box::pin(self.answer(balancing.await_move(request))).await
     }
 
     pub(crate) async fn confirm_arrival(

@@ -1,9 +1,9 @@
 //! Changes of several definitions, and their dry runs.
 
 use ferrymq_proto::admin_v1::RunMqscResponse;
+use ferrymq_proto::admin_v1::{PlanRequest, PlanResponse};
 
 use crate::connect::call;
-use crate::schema::admin::v1::{PlanRequest, PlanResponse};
 use crate::{Admin, ClientError};
 
 /// A queue manager's answer to a plan.

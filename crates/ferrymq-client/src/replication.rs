@@ -1,14 +1,11 @@
 //! Administration of replicated queue managers.
 
-use tonic::Response;
-
 use ferrymq_proto::admin_v1::{
-    ForceRecoveryRequest, ListCopiesRequest, ListReplicasRequest, RecoverFromCopyRequest,
-    RecoverFromCopyResponse, ReplicaSet, StoredCopy, SwitchActiveRequest, SwitchActiveResponse,
+    ListCopiesRequest, ListReplicasRequest, RecoverFromCopyRequest, RecoverFromCopyResponse,
+    ReplicaSet, StoredCopy, SwitchActiveRequest, SwitchActiveResponse,
 };
 
 use crate::connect::call;
-use crate::error::is_unknown_call;
 use crate::{Client, ClientError};
 
 /// Status and control of replicas, over a connection to any node.
@@ -26,8 +23,7 @@ impl Client {
 }
 
 impl Replication<'_> {
-    /// The replicas of one queue manager, or of all if the name is empty. Single-copy queue managers are left out, and a node
-    /// that is too old for replication reports none.
+    /// The replicas of one queue manager, or of all if the name is empty. Single-copy queue managers are left out.
     ///
     /// # Errors
     /// [`ClientError::Refused`], such as 2035 or 2058.
@@ -35,7 +31,7 @@ impl Replication<'_> {
         let request = ListReplicasRequest {
             queue_manager: queue_manager.to_owned(),
         };
-        Ok(call!(self.client, replicas.list_replicas(request), or_default)?.replica_sets)
+        Ok(call!(self.client, replicas.list_replicas(request))?.replica_sets)
     }
 
     /// Makes the replica on `node` the active one, or any other if `node` is empty.
@@ -54,19 +50,7 @@ impl Replication<'_> {
         call!(self.client, replicas.switch_active(request))
     }
 
-    /// Restarts a queue manager from the replica on `node` alone. Acknowledged messages may be missing, and consumed ones may return.
-    ///
-    /// # Errors
-    /// [`ClientError::Refused`], also while a majority of the replicas is reachable, or a reachable node has later data.
-    pub async fn force_recovery(&self, queue_manager: &str, node: &str) -> Result<(), ClientError> {
-        let request = ForceRecoveryRequest {
-            queue_manager: queue_manager.to_owned(),
-            node: node.to_owned(),
-        };
-        call!(self.client, replicas.force_recovery(request)).map(drop)
-    }
-
-    /// The stored copy of a queue manager on each of its nodes. It needs no majority. A node of an older release reports none.
+    /// The stored copy of a queue manager on each of its nodes. It needs no majority.
     ///
     /// # Errors
     /// [`ClientError::Refused`], such as 2035 or 2058.
@@ -75,36 +59,26 @@ impl Replication<'_> {
             queue_manager: queue_manager.to_owned(),
             this_node_only: false,
         };
-        Ok(call!(self.client, replicas.list_copies(request), or_default)?.copies)
+        Ok(call!(self.client, replicas.list_copies(request))?.copies)
     }
 
-    /// As [`Self::force_recovery`], and returns the copies that were compared. With `discard_later_data` it continues even if a
-    /// reachable node has later data. A node of an older release compares nothing, and the response is empty.
+    /// Restarts a queue manager from the replica on `node` alone, and returns the copies that were compared. Acknowledged messages may
+    /// be missing, and consumed ones may return.
     ///
     /// # Errors
-    /// As [`Self::force_recovery`].
+    /// [`ClientError::Refused`], also while a majority of the replicas is reachable, or, without `discard_later_data`, a reachable
+    /// node has later data.
     pub async fn recover_from_copy(
         &self,
         queue_manager: &str,
         node: &str,
         discard_later_data: bool,
     ) -> Result<RecoverFromCopyResponse, ClientError> {
-        let request = self.client.request(RecoverFromCopyRequest {
+        let request = RecoverFromCopyRequest {
             queue_manager: queue_manager.to_owned(),
             node: node.to_owned(),
             discard_later_data,
-        });
-        let mut service = self.client.replicas();
-        let call = async {
-            match service.recover_from_copy(request).await {
-                Err(status) if is_unknown_call(&status) => Ok(Response::new(None)),
-                answer => answer.map(|response| response.map(Some)),
-            }
         };
-        if let Some(response) = Box::pin(self.client.answer(call)).await? {
-            return Ok(response);
-        }
-        self.force_recovery(queue_manager, node).await?;
-        Ok(RecoverFromCopyResponse::default())
+        call!(self.client, replicas.recover_from_copy(request))
     }
 }

@@ -1,34 +1,11 @@
 //! XA branches, as operators see them.
 
-use std::time::Duration;
-
 use crate::connect::call;
-use crate::schema::admin::v1::{ForceBranchRequest, ListBranchesRequest};
 use crate::{Admin, ClientError};
-
-/// A branch that waits for its transaction manager.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct XaBranch {
-    /// `FORMAT:GLOBAL:BRANCH`, with the last two in hexadecimal.
-    pub xid: String,
-    /// The user that prepared it.
-    pub user: String,
-    /// The application that prepared it.
-    pub application: String,
-    /// `prepared`, `heuristic-commit` or `heuristic-rollback`.
-    pub state: String,
-    /// The time since it was prepared.
-    pub age: Duration,
-    /// The messages that it has put.
-    pub puts: u64,
-    /// The messages that it has got.
-    pub gets: u64,
-}
+use ferrymq_proto::admin_v1::{ForceBranchRequest, ListBranchesRequest, XaBranch};
 
 /// What an operator does in place of the transaction manager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum BranchAction {
     /// Commits a prepared branch, which becomes heuristic.
     Commit,
@@ -47,16 +24,7 @@ impl Admin<'_> {
         let request = ListBranchesRequest {
             queue_manager: queue_manager.to_owned(),
         };
-        let all = call!(self.client, xa.list_branches(request))?.branches;
-        Ok(Vec::from_iter(all.into_iter().map(|it| XaBranch {
-            xid: it.xid,
-            user: it.user,
-            application: it.application,
-            state: it.state,
-            age: Duration::from_millis(it.age_ms),
-            puts: it.puts,
-            gets: it.gets,
-        })))
+        Ok(call!(self.client, xa.list_branches(request))?.branches)
     }
 
     /// Ends a branch. `user` is needed only if several users have this Xid.

@@ -10,7 +10,6 @@ use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
 
 /// The syntax of a file, which decides where its comments are. Comments may contain any bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Syntax {
     /// MQSC and dead-letter rules tables: a comment line starts with `*`.
     Script,

@@ -10,7 +10,6 @@ pub const UNFINISHED: &str = "unfinished";
 
 /// How many may replace a file at the same time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Writers {
     /// The owner of its directory. The temporary name is fixed, so the next attempt takes over what a crash left.
     One,

@@ -57,7 +57,6 @@ pub fn client_options(address: &str, tls: bool) -> String {
 
 /// A process that listens for applications.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Server {
     /// Its process.
     pub process: Process,

@@ -20,7 +20,6 @@ const UTF8: Representation = Representation {
 
 /// A message that was got or browsed.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Message {
     /// The descriptor as it is stored: with a header, its format, character set and encoding are those of the header.
     pub descriptor: v1::MessageDescriptor,

@@ -19,5 +19,4 @@ pub use trace::{TRACE_PARENT, TRACE_STATE, TraceId};
 /// Why a text is not an id or a property.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-#[non_exhaustive]
 pub struct InvalidValue(String);

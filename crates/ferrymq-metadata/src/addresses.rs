@@ -28,9 +28,6 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// A node may learn late what the cluster has stored, so it compares again, at intervals that grow to this.
 const COMPARE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// A leader of an earlier command version would store the address unchecked, and keep calling the old one.
-const LEADER_VERSION_MIN: u32 = 13;
-
 /// A header of a node's status: a random number that tells two processes with copies of one data directory apart.
 const RUN: &str = "ferrymq-run";
 
@@ -132,13 +129,7 @@ impl Inner {
         let answers = self.probe_others().await.into_iter();
         let leaders = answers.filter(|answer| answer.leader == answer.node_id);
         match leaders.max_by_key(|answer| answer.term) {
-            Some(leader) if leader.command_version >= LEADER_VERSION_MIN => {
-                self.change_there(leader.node_id, &change, time).await
-            }
-            Some(leader) => Changed::Refused(format!(
-                "the leader, node {}, must be upgraded first",
-                leader.node_id
-            )),
+            Some(leader) => self.change_there(leader.node_id, &change, time).await,
             None => no(None, "no leader answers"),
         }
     }

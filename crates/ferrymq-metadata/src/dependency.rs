@@ -9,7 +9,6 @@ use xxhash_rust::xxh3::Xxh3;
 
 /// A part of the definitions that a command's checks have read. An empty object name stands for all such objects.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Dependency {
     /// The queue manager's `UNICLUS`, and the members of the named uniform cluster.
     Members(String),

@@ -29,7 +29,6 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// What a forced recovery may do.
 #[derive(Debug, Clone, Copy, Default)]
-#[non_exhaustive]
 pub struct RecoveryOptions {
     /// Whether to recover. Default false: only compare the copies.
     pub is_confirmed: bool,
@@ -39,7 +38,6 @@ pub struct RecoveryOptions {
 
 /// The copy of the definitions that a forced recovery continues from.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ForcedRecovery {
     /// The index of its last log entry, before the recovery.
     pub last_index: u64,
@@ -51,7 +49,6 @@ pub struct ForcedRecovery {
 
 /// Another node's copy of the definitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct PeerCopy {
     /// The node's name.
     pub node: String,
@@ -63,7 +60,6 @@ pub struct PeerCopy {
 
 /// Why the definitions were not recovered.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ForcedRecoveryError {
     /// This node's definitions cannot be read or written.
     #[error(transparent)]

@@ -28,7 +28,6 @@ use crate::membership::Change;
 use crate::peers::{CLUSTER, Introduced};
 use crate::raft::Node as _;
 use crate::types::{PeerNode, instance_from_proto, with_cause};
-use crate::versions;
 
 /// Tokens of one node that can be used at the same time.
 pub const JOIN_TOKENS_MAX: usize = 64;
@@ -229,7 +228,7 @@ impl Inner {
         };
         crate::config::check_members(&[node.member(1)], false)
             .map_err(|e| NotJoined::Request(e.to_string()))?;
-        if versions::understood(request.command_version) < self.command_version() {
+        if request.command_version < self.command_version() {
             return Err(NotJoined::Request(
                 "the cluster runs a newer release; upgrade this node".to_owned(),
             ));

@@ -292,18 +292,12 @@ impl Connection {
             Err(StreamAppendError::Conflict(at)) => {
                 if let Some(acknowledged) = self.peers.lost_entry(self.member.id, &at) {
                     let reported = self.report_lost_entry(acknowledged);
-                    let remedy = match tokio::time::timeout(APPEND_PATIENCE, reported).await {
-                        Ok(Ok(())) => {
-                            self.peers.forget_matched(self.member.id);
-                            return Ok(result);
-                        }
-                        Ok(Err(status)) if status.code() == Code::Unimplemented => {
-                            "upgrade it, or join it again with `ferrymq cluster token --replace`"
-                        }
-                        Ok(Err(_)) | Err(_) => "it is repaired as soon as it answers",
-                    };
+                    if let Ok(Ok(())) = tokio::time::timeout(APPEND_PATIENCE, reported).await {
+                        self.peers.forget_matched(self.member.id);
+                        return Ok(result);
+                    }
                     let problem = format!(
-                        "node {} lacks entry {at}, which it had confirmed: its data is damaged or an older copy; {remedy}",
+                        "node {} lacks entry {at}, which it had confirmed: its data is damaged or an older copy; it is repaired as soon as it answers",
                         self.member.id
                     );
                     self.peers.note(self.member.id, Some(&problem));

@@ -26,7 +26,7 @@ pub(crate) const INSTANCE: &str = "ferrymq-instance";
 pub(crate) const TARGET: &str = "ferrymq-target";
 pub(crate) const TARGET_INSTANCE: &str = "ferrymq-target-instance";
 pub(crate) const REMOVED: &str = "ferrymq-removed";
-/// Marks a call whose answers acknowledge no entries, and so need not wait for the disk. Older releases ignore it.
+/// Marks a call whose answers acknowledge no entries, and so need not wait for the disk.
 pub(crate) const HEARTBEAT: &str = "ferrymq-heartbeat";
 
 pub(crate) type PeerClient = RaftServiceClient<InterceptedService<Channel, Introduce>>;

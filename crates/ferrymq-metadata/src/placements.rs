@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use prost::Message as _;
 
-use ferrymq_objects::{Command, CommandError, HomeTable};
+use ferrymq_objects::{Command, HomeTable};
 use ferrymq_proto::storage_v1 as pb;
 use ferrymq_types::{ClusterName, HomeChange, QueueManagerId, QueueManagerName};
 
@@ -95,16 +95,13 @@ impl Metadata {
     /// may report no effect although it had one.
     ///
     /// # Errors
-    /// As [`Metadata::propose`]; 9015 while some node runs a release without homes.
+    /// As [`Metadata::propose`].
     pub async fn change_homes(
         &self,
         cluster: &ClusterName,
         changes: &[HomeChange],
     ) -> Result<(u64, bool), ProposeError> {
         let version = Command::VERSION_OF_HOMES;
-        if self.inner.command_version() < version {
-            return Err(CommandError::NotYet { version }.into());
-        }
         let encoded = ferrymq_proto::homes::encode_proposal(version, cluster, changes);
         let outcome = self.inner.propose_encoded(encoded.into()).await?;
         Ok((outcome.index, outcome.words == [CHANGED]))
@@ -113,15 +110,12 @@ impl Metadata {
     /// Makes a change, and returns whether it took effect. `proposal.version` is filled in.
     ///
     /// # Errors
-    /// As [`Metadata::propose`]; 9015 while some node runs a release without placements.
+    /// As [`Metadata::propose`].
     pub async fn change_placement(
         &self,
         proposal: pb::PlacementProposal,
     ) -> Result<bool, ProposeError> {
         let version = Command::VERSION_OF_UNIFORM_CLUSTERS;
-        if self.inner.command_version() < version {
-            return Err(CommandError::NotYet { version }.into());
-        }
         let proposal = pb::PlacementProposal {
             version,
             ..proposal

@@ -94,7 +94,7 @@ impl Inner {
         proposal: &Bytes,
         preconditions: &Preconditions,
     ) -> Result<Result<pb::DefinitionOutcome, Dependency>, ProposeError> {
-        // A leader of release 0.2.0 does not check them.
+        // The leader checks them again.
         let known = self.applied.borrow().definitions.clone();
         if let Some(changed) = preconditions.first_unmet(proposal, &known) {
             return Ok(Err(changed.clone()));

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use prost::Message as _;
 
-use ferrymq_objects::{Command, CommandError};
+use ferrymq_objects::Command;
 use ferrymq_proto::storage_v1 as pb;
 use ferrymq_types::Timestamp;
 
@@ -23,7 +23,6 @@ pub type Users = BTreeMap<String, Arc<UserAccount>>;
 
 /// A user's stored account.
 #[derive(Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct UserAccount {
     /// Chosen at random for every change, so that a repeated proposal is recognised.
     pub revision: u64,
@@ -83,7 +82,7 @@ impl Metadata {
     /// has `expected_revision`; `None` expects that there is no such user.
     ///
     /// # Errors
-    /// As [`Metadata::propose`]; 9015 while some node runs a release without users.
+    /// As [`Metadata::propose`].
     pub async fn replace_user(
         &self,
         name: &str,
@@ -91,9 +90,6 @@ impl Metadata {
         account: Option<&UserAccount>,
     ) -> Result<bool, ProposeError> {
         let version = Command::VERSION_OF_USERS;
-        if self.inner.command_version() < version {
-            return Err(CommandError::NotYet { version }.into());
-        }
         let replace = pb::ReplaceUser {
             name: name.to_owned(),
             expected_revision,

@@ -12,7 +12,6 @@ use openraft::raft::{VoteRequest, VoteResponse};
 use tokio::sync::Notify;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
-use tonic::{Code, Response, Status};
 
 use ferrymq_journal::OsDisk;
 use ferrymq_proto::raft_v1 as wire;
@@ -22,9 +21,9 @@ use ferrymq_voter::{Cause, LogPoint, Report, Step};
 use crate::config::Member;
 use crate::consensus::raise_term;
 use crate::handle::{Inner, PROBE_TIMEOUT};
-use crate::peers::{PeerClient, Peers};
+use crate::peers::Peers;
 use crate::raft::log_point;
-use crate::types::{LogId, TypeConfig, Vote, log_id_to_proto, vote_to_proto, with_cause};
+use crate::types::{LogId, TypeConfig, Vote, log_id_to_proto, with_cause};
 
 pub(crate) type Voter = ferrymq_voter::Voter<OsDisk>;
 
@@ -32,9 +31,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How often the voter looks for a change of its file, as by `chown`.
 const IDLE_SYNC_INTERVAL: Duration = Duration::from_secs(1);
-
-/// No node has this id.
-const NOBODY: u64 = 0;
 
 /// The voter's record, and the progress of its recovery.
 #[derive(Debug)]
@@ -89,49 +85,14 @@ impl Peers {
     ) -> Result<wire::GetVoterReportResponse, String> {
         let answered = timeout(PROBE_TIMEOUT, async {
             let mut client = self.client(member).await?;
-            let answer = match client
-                .get_voter_report(wire::GetVoterReportRequest {})
-                .await
-            {
-                Err(status) if status.code() == Code::Unimplemented => {
-                    report_of_older_release(client).await
-                }
-                answer => answer,
-            };
+            let request = wire::GetVoterReportRequest {};
+            let answer = client.get_voter_report(request).await;
             answer.map_err(|status| self.failed(member.id, &status))
         });
         let response = answered.await.map_err(|_| "no answer in time")??;
         self.check_answer(member.id, response.metadata())?;
         Ok(response.into_inner())
     }
-}
-
-/// Only the answer to a pre-vote has the term of the last entry. A pre-vote changes nothing.
-async fn report_of_older_release(
-    mut client: PeerClient,
-) -> Result<Response<wire::GetVoterReportResponse>, Status> {
-    let status = client
-        .get_status(wire::GetStatusRequest {})
-        .await?
-        .into_inner();
-    let request = Some(wire::VoteRequest {
-        vote: Some(vote_to_proto(&Vote::new(0, NOBODY))),
-        ..wire::VoteRequest::default()
-    });
-    let answer = client.pre_vote(wire::PreVoteRequest { request }).await?;
-    Ok(answer.map(|answer| {
-        let answer = answer.response.unwrap_or_default();
-        let vote = answer.vote.unwrap_or_default();
-        let membership = status.membership.and_then(|stored| stored.membership);
-        let sets = membership.unwrap_or_default().voters;
-        wire::GetVoterReportResponse {
-            term: vote.term,
-            last: answer.last,
-            problem: String::new(),
-            leads: status.leader == status.node_id && status.term == vote.term,
-            voters: sets.into_iter().flat_map(|set| set.ids).collect(),
-        }
-    }))
 }
 
 fn report_from_proto(report: wire::GetVoterReportResponse) -> Report {

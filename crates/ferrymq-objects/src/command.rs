@@ -49,6 +49,9 @@ impl Command {
     /// The newest version that this code writes. It understands every version up to this one.
     pub const VERSION: u32 = 14;
 
+    /// The oldest version with which queue managers run. A cluster with older data enables it first.
+    pub const VERSION_MIN: u32 = 13;
+
     /// The first version in which the default objects and the base topic of a new queue manager have `DEFPSIST(YES)`.
     pub(crate) const VERSION_OF_PERSISTENT_DEFAULTS: u32 = 14;
 

@@ -49,7 +49,6 @@ impl CredentialCheck {
 
 /// How a queue manager authenticates applications.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ConnectionAuthentication {
     /// `CHCKCLNT`.
     pub client: CredentialCheck,

@@ -23,7 +23,6 @@ const CHANGES: u64 = 2;
 
 /// A batch of write sets as protobuf, without the bytes of its bodies.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct PackedBatch {
     /// The protobuf.
     pub batch: Bytes,

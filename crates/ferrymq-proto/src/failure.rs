@@ -7,8 +7,8 @@ use ferrymq_types::{
     Subscriber, Timestamp, UndoState,
 };
 
-use crate::schema::storage::v1 as pb;
 use crate::storage::{FormatError, StoredRow, id, value};
+use crate::storage_v1 as pb;
 
 impl StoredRow for FailureRecord {
     fn to_stored(&self) -> Vec<u8> {

@@ -3,8 +3,8 @@
 use ferrymq_types::{ClusterName, Home, HomeChange, HomeKey, HomeState, QueueManagerName};
 use prost::Message as _;
 
-use crate::schema::storage::v1 as pb;
 use crate::storage::FormatError;
+use crate::storage_v1 as pb;
 
 /// A proposal of this command version.
 #[must_use]

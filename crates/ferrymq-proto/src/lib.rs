@@ -6,23 +6,17 @@ mod batch;
 mod codec;
 pub mod convert;
 mod failure;
-mod hashing;
-#[doc(hidden)]
 pub mod homes;
 mod job;
 mod message_row;
-#[doc(hidden)]
 pub mod plans;
-#[doc(hidden)]
 pub mod preconditions;
 mod properties;
 pub mod slow_disk;
 pub mod status;
 pub mod storage;
 
-include!(concat!(env!("OUT_DIR"), "/schema.rs"));
-
-/// Generated from the schema of release 0.2.0. These types gain no field, variant or method.
+/// Generated from `proto/`.
 #[allow(
     missing_docs,
     unreachable_pub,
@@ -58,6 +52,11 @@ mod generated {
             tonic::include_proto!("ferrymq.gossip.v1");
         }
     }
+    pub mod member {
+        pub mod v1 {
+            tonic::include_proto!("ferrymq.member.v1");
+        }
+    }
     pub mod raft {
         pub mod v1 {
             tonic::include_proto!("ferrymq.raft.v1");
@@ -83,6 +82,7 @@ pub use properties::{
 pub use generated::admin::v1 as admin_v1;
 pub use generated::channel::v1 as channel_v1;
 pub use generated::gossip::v1 as gossip_v1;
+pub use generated::member::v1 as member_v1;
 pub use generated::raft::v1 as raft_v1;
 pub use generated::replica::v1 as replica_v1;
 pub use generated::storage::v1 as storage_v1;

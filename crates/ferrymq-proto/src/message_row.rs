@@ -11,8 +11,8 @@ use ferrymq_types::{
 
 use crate::failure::{failure_from_stored, failure_to_stored};
 use crate::properties::{properties_from_row, properties_to_row};
-use crate::schema::storage::v1 as pb;
 use crate::storage::{FormatError, StoredRow, id, value};
+use crate::storage_v1 as pb;
 
 /// Bytes of a row without long names and properties.
 const ROW_BYTES: usize = 256;
@@ -172,13 +172,6 @@ pub(crate) fn put_message(field: u64, message: &impl prost::Message, out: &mut V
     put_key(field, LENGTH_DELIMITED, out);
     put_varint(message.encoded_len() as u64, out);
     message.encode(out).expect("a Vec grows as needed");
-}
-
-impl TryFrom<crate::storage_v1::MessageRow> for MessageRow {
-    type Error = FormatError;
-    fn try_from(frozen: crate::storage_v1::MessageRow) -> Result<Self, FormatError> {
-        Self::from_stored(&frozen.encode_to_vec())
-    }
 }
 
 impl TryFrom<pb::MessageRow> for MessageRow {

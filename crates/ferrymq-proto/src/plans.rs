@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use prost::Message as _;
 
-use crate::schema::storage::v1 as pb;
 use crate::storage::FormatError;
+use crate::storage_v1 as pb;
 
 /// A `PlanProposal`. `header` has no action, and `commands` are compressed.
 #[must_use]

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use prost::Message as _;
 
-use crate::schema::storage::v1 as pb;
 use crate::storage::FormatError;
+use crate::storage_v1 as pb;
 
 /// Its kind, name and digest.
 pub type Precondition = (String, String, u64);

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 /// How a disk that has free space holds writes up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum SlowDisk {
     /// Recent writes took too long.
     Slow,

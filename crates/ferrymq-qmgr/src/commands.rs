@@ -488,9 +488,8 @@ impl Executor<'_> {
         let host = self.server.host();
         let failed = |failure: Failure| Answer::failed(failure.reason, self.name().as_str());
         let request = ids::random().map_err(|failure| Box::new(failed(failure)))?;
-        // While the nodes are upgraded, those of the release before have to understand it.
         let version = host.metadata().definitions().command_version;
-        let author = (version >= Command::VERSION_OF_AUTHORS).then(|| Author {
+        let author = Some(Author {
             name: shorten(self.who, AUTHOR_LENGTH_MAX),
             seen: self.seen,
         });

@@ -53,7 +53,7 @@ impl Budget {
         let store = FOR_A_STORE + segments + u64::from(row_store_files(config));
         Self {
             descriptors: LIMIT.saturating_sub(FOR_THE_NODE + store * stores(config)),
-            has_amqp: config.additions().amqp.is_some(),
+            has_amqp: config.listen.amqp.is_some(),
         }
     }
 

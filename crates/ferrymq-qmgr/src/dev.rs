@@ -7,9 +7,9 @@ use std::sync::LazyLock;
 use tokio_util::sync::CancellationToken;
 
 use crate::config::{
-    AmqpAddress, AuthConfig, AutoconfigSection, ByteSize, ClusterConfig, LimitsSection,
-    ListenConfig, LogConfig, MetricsSection, NodeConfig, NodeSection, ReplicationSection,
-    SessionsSection, StorageConfig,
+    AdvertiseSection, AmqpAddress, AuthConfig, AutoconfigSection, ByteSize, ClusterConfig,
+    LimitsSection, ListenConfig, LogConfig, MetricsSection, NodeConfig, NodeSection,
+    PlacementSection, ReplicationSection, SessionsSection, StorageConfig,
 };
 use crate::error::RunError;
 use crate::run::{Ready, run_with};
@@ -81,6 +81,9 @@ pub fn config(options: &DevOptions) -> NodeConfig {
         autoconfig: AutoconfigSection::default(),
         metrics: MetricsSection::default(),
         replication: ReplicationSection::default(),
+        trust: Vec::new(),
+        advertise: AdvertiseSection::default(),
+        placement: PlacementSection::default(),
     }
 }
 
@@ -103,27 +106,7 @@ pub async fn run(
     .await
 }
 
-/// As [`run`], and serves `app` on its development port.
-///
-/// # Errors
-/// As [`crate::run`].
-pub async fn run_with_web(
-    options: &DevOptions,
-    app: &dyn WebApp,
-    shutdown: CancellationToken,
-    on_ready: impl FnOnce(Ready) + Send,
-) -> Result<(), RunError> {
-    run_with(
-        config(options),
-        Some(SCRIPT.as_str()),
-        Some(app),
-        shutdown,
-        |ready, _| on_ready(ready),
-    )
-    .await
-}
-
-/// As [`run_with_web`], and serves AMQP at `amqp`. By default that is port 5672 of 127.0.0.1, or a free one if it is in use or
+/// As [`run`], and serves `app` on its development port, and AMQP at `amqp`. By default that is port 5672 of 127.0.0.1, or a free one if it is in use or
 /// `options.port` is 0. `on_ready` also gets that address.
 ///
 /// # Errors
@@ -138,6 +121,6 @@ pub async fn run_with_amqp(
     let mut config = config(options);
     let port = if options.port == 0 { 0 } else { AMQP_PORT };
     let by_default = AmqpAddress::Preferably(([127, 0, 0, 1], port).into());
-    config.set_amqp_address(amqp.map_or(by_default, AmqpAddress::Exactly));
+    config.listen.amqp = Some(amqp.map_or(by_default, AmqpAddress::Exactly));
     run_with(config, Some(SCRIPT.as_str()), Some(app), shutdown, on_ready).await
 }

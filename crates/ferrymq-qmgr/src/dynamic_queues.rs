@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use ferrymq_engine::{ClientReply, ClientRequest, Failure, Reply, Request};
 use ferrymq_objects::{Action, LocalQueue, ObjectKind, Queue, Usage};
+use ferrymq_proto::member_v1::{FindDynamic, FoundDynamic};
 use ferrymq_types::{QueueManagerName, QueueName, ReasonCode, mqrccf};
 use futures::future::BoxFuture;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
 use crate::engine_thread::handle::unexpected;
-use crate::homes::Homes;
+use crate::homes::{Answer, Homes};
 use crate::queue_managers::APPLY_TIMEOUT;
 use crate::replication::MemberCall;
 
@@ -26,37 +27,19 @@ const SECOND_LOOK: Duration = Duration::from_secs(2);
 /// The least time between two searches for hidden queues.
 const RENAME_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Asks whether a dynamic queue has one of these names.
-#[derive(prost::Message)]
-pub(crate) struct FindDynamic {
-    #[prost(string, repeated, tag = "1")]
-    names: Vec<String>,
-    /// Make it a shared definition, if it can be one.
-    #[prost(bool, tag = "2")]
-    share: bool,
-}
-
-#[derive(prost::Message)]
-pub(crate) struct FoundDynamic {
-    #[prost(bool, tag = "1")]
-    exists: bool,
-    #[prost(bool, tag = "2")]
-    is_shared: bool,
-}
-
 impl MemberCall for FindDynamic {
     const KIND: &'static str = "find-dynamic";
     const TIMEOUT: Duration = Duration::from_secs(5);
     type Reply = FoundDynamic;
 }
 
-impl FindDynamic {
-    fn new(names: &[QueueName], share: bool) -> Self {
-        let names = names.iter().map(ToString::to_string).collect();
-        Self { names, share }
-    }
+fn find_dynamic(names: &[QueueName], share: bool) -> FindDynamic {
+    let names = names.iter().map(ToString::to_string).collect();
+    FindDynamic { names, share }
+}
 
-    pub(crate) async fn answer(self, homes: Homes) -> Result<FoundDynamic, Failure> {
+impl Answer for FindDynamic {
+    async fn answer(self, homes: &Homes) -> Result<FoundDynamic, Failure> {
         let names = self.names.iter().filter_map(|it| QueueName::new(it).ok());
         let request = Request::Client(ClientRequest::FindDynamic(names.collect()));
         let reply = homes.handle().connect().ask(request).await?;
@@ -70,10 +53,9 @@ impl FindDynamic {
         let Some(queue) = found else {
             return Ok(FoundDynamic::default());
         };
-        let is_shared =
-            self.share && !is_counted(&queue.base.name) && can_be_shared(&homes, &queue);
+        let is_shared = self.share && !is_counted(&queue.base.name) && can_be_shared(homes, &queue);
         if is_shared {
-            define(&homes, queue).await?;
+            define(homes, queue).await?;
         }
         Ok(FoundDynamic {
             exists: true,
@@ -114,7 +96,7 @@ type Answers = Vec<(QueueManagerName, Result<FoundDynamic, Failure>)>;
 /// Asks the other members that are running.
 fn ask(homes: &Homes, index: u64, call: FindDynamic) -> BoxFuture<'_, Answers> {
     let mut members = homes.others();
-    members.retain(|member| homes.table().is_some() && homes.is_up(member));
+    members.retain(|member| homes.is_up(member));
     Box::pin(async move {
         let answers = homes
             .replication()
@@ -126,9 +108,7 @@ fn ask(homes: &Homes, index: u64, call: FindDynamic) -> BoxFuture<'_, Answers> {
 
 /// Another member that has a dynamic queue with one of these names.
 pub(crate) async fn holder(homes: &Homes, names: &[QueueName]) -> Option<QueueManagerName> {
-    let mut answers = ask(homes, 0, FindDynamic::new(names, false))
-        .await
-        .into_iter();
+    let mut answers = ask(homes, 0, find_dynamic(names, false)).await.into_iter();
     answers.find_map(|(member, found)| found.ok()?.exists.then_some(member))
 }
 
@@ -163,7 +143,7 @@ pub(crate) async fn share(
     name: &QueueName,
     may_share: bool,
 ) -> Result<bool, Failure> {
-    let call = FindDynamic::new(std::slice::from_ref(name), may_share);
+    let call = find_dynamic(std::slice::from_ref(name), may_share);
     for (member, found) in ask(homes, 0, call).await {
         match found {
             Ok(found) if found.is_shared => return served(homes, name).await.map(|()| true),
@@ -192,8 +172,8 @@ pub(crate) async fn before_creation(
             let ended = later.replication().host().shutdown();
             let again = async {
                 sleep(SECOND_LOOK).await;
-                let own = FindDynamic::new(std::slice::from_ref(&name), false);
-                if own.answer(later.clone()).await.is_ok_and(|own| own.exists) {
+                let own = find_dynamic(std::slice::from_ref(&name), false);
+                if own.answer(&later).await.is_ok_and(|own| own.exists) {
                     drop(share(&later, &name, true).await);
                 }
             };

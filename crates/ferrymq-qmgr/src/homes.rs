@@ -22,7 +22,7 @@ use tokio::time::timeout;
 use crate::engine_thread::handle::{QueueManagerHandle, stopping};
 pub(crate) use crate::home_view::Hold;
 use crate::queue_managers::{APPLY_TIMEOUT, announcements};
-use crate::replication::Replication;
+use crate::replication::{MemberCall, Replication};
 pub(crate) use claims::input_in_use;
 
 /// The size at which [`Homes::change_in_batches`] ends a batch: with one more name it still fits an entry of the log.
@@ -36,6 +36,11 @@ const CHANGE_BYTES: usize = 160;
 pub(crate) struct Homes {
     replication: Arc<Replication>,
     handle: QueueManagerHandle,
+}
+
+/// A [`MemberCall`] that needs only the member that is asked.
+pub(crate) trait Answer: MemberCall {
+    fn answer(self, homes: &Homes) -> impl Future<Output = Result<Self::Reply, Failure>> + Send;
 }
 
 impl Homes {

@@ -410,7 +410,7 @@ impl Host {
 
     /// As a `CONNAME`: `advertise.address`, or the address of `listen.mq`.
     pub(crate) fn client_address(&self) -> String {
-        let advertised = self.config().additions().advertise.address();
+        let advertised = self.config().advertise.address();
         let Target { host, port } =
             advertised.unwrap_or_else(|| self.address_of(self.config().listen.mq));
         format!("{host}({port})")
@@ -419,8 +419,8 @@ impl Host {
     /// `advertise.amqp`, or the address of `listen.amqp`. `None` without that listener, or if other keys of `[advertise]` say that
     /// clients cannot reach the node's own addresses.
     pub(crate) fn amqp_address(&self) -> Option<Target> {
-        let additions = self.config().additions();
-        let (listener, advertise) = (additions.amqp?.get(), &additions.advertise);
+        let config = self.config();
+        let (listener, advertise) = (config.listen.amqp?.get(), &config.advertise);
         let is_direct = advertise.targets().next().is_none();
         advertise
             .amqp()

@@ -42,6 +42,7 @@ mod member_tasks;
 mod memory;
 mod metadata_store;
 mod metrics;
+mod migrate;
 mod movable;
 mod moving;
 mod network;
@@ -68,8 +69,6 @@ mod tests;
 mod text;
 pub mod web;
 
-include!(concat!(env!("OUT_DIR"), "/schema.rs"));
-
 pub use backup::{
     BackupError, BackupFile, BackupReport, BackupStore, Cut, Freshness, ListedBackup, Manifest,
     list_backups, restore_backup, verify_backup,
@@ -85,7 +84,7 @@ pub use forced_recovery::recover_definitions;
 pub use join::{JoinOptions, init, is_new_node, join};
 pub use memory::{network_threads_max, set_memory_trim, set_thread_memory_trim};
 pub use network_thread::{run_with_network_threads, run_with_one_network_thread};
-pub use run::{Ready, check, check_with_warnings, run, run_with_web};
+pub use run::{Ready, check, run, run_with_web};
 pub use security::{Gateway, Interface, SignedIn};
 pub use store_check::{CheckError, StoreReport, StoredQueue, check_stores};
 

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use ferrymq_engine::{ClientRequest, Failure, HomeUse, QueueStatistics, Reply, Request};
 use ferrymq_objects::HomeTable;
+use ferrymq_proto::member_v1::{Flush, Prepare};
 use ferrymq_types::{
     Home, HomeChange, HomeKey, HomeState, QueueManagerName, QueueName, ReasonCode,
 };
@@ -25,7 +26,6 @@ use crate::homes::Homes;
 use crate::homes::uses::{PAGE, local_uses};
 use crate::sessions::Entry;
 use crate::subscriptions;
-use calls::{Flush, Prepare};
 
 /// How often a failed step is repeated, and queues without a home are checked for messages.
 const INTERVAL: Duration = Duration::from_secs(1);

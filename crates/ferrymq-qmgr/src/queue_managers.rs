@@ -295,8 +295,7 @@ impl QueueManagers {
             return;
         }
         let (objects, before) = (handle.objects(), handle.homes().view());
-        let is_enabled = applied.definitions.command_version >= Command::VERSION_OF_HOMES;
-        let cluster = objects.attributes.uniform_cluster().filter(|_| is_enabled);
+        let cluster = objects.attributes.uniform_cluster();
         let view = cluster.map(|cluster| {
             let table = self.host.metadata().placements().homes(&cluster);
             HomeView::new(cluster, table, objects, before.as_deref())

@@ -7,6 +7,8 @@ use std::time::Duration;
 use ferrymq_authority::PeerPattern;
 use ferrymq_metadata::{InitializeError, Joined, Member, Metadata, MetadataConfig, OpenError};
 use ferrymq_proto::admin_v1;
+use ferrymq_proto::admin_v1::cluster_server::ClusterServer;
+use ferrymq_proto::channel_v1;
 use ferrymq_store::{RecordLog as _, StoreError};
 use ferrymq_transport::{
     CONNECTIONS_PER_ADDRESS_MAX, ListenError, Listener, ListenerHandle, ListenerSecurity,
@@ -36,12 +38,11 @@ use crate::member_tasks;
 use crate::metadata_store;
 use crate::metadata_store::CopyDefinitions;
 use crate::metrics;
+use crate::migrate;
 use crate::network::Network;
 use crate::node::{Node, health};
 use crate::queue_managers::{QueueManagers, announcements};
 use crate::replication::{Replication, placement};
-use crate::schema::admin::v1::cluster_server::ClusterServer;
-use crate::schema::channel::v1 as channel_v1;
 use crate::security::{self, Gateway, Security};
 use crate::services::admin::auth::AuthService;
 use crate::services::admin::{AdminService, Callers};
@@ -84,26 +85,18 @@ fn patterns(texts: &[String]) -> Result<Vec<PeerPattern>, RunError> {
     patterns.collect()
 }
 
-/// Checks a configuration as far as that is possible without running it: files, certificates, addresses. It writes nothing.
+/// Checks a configuration as far as that is possible without running it, and returns warnings. It writes nothing.
 ///
 /// # Errors
 /// What is wrong, naming key or file.
-pub fn check(config: &NodeConfig) -> Result<(), RunError> {
-    check_with_warnings(config).map(drop)
-}
-
-/// As [`check`], and returns the warnings about a configuration that can run.
-///
-/// # Errors
-/// As [`check`].
-pub fn check_with_warnings(config: &NodeConfig) -> Result<Vec<String>, RunError> {
+pub fn check(config: &NodeConfig) -> Result<Vec<String>, RunError> {
     let joined =
         Joined::read(&metadata_directory(config)).map_err(|error| RunError::metadata(&error))?;
     Security::check(config).map_err(RunError::Config)?;
     let mut warnings = certificates::check(config, joined.as_ref())?;
     warnings.extend(data_directory::check_without_writing(config)?);
     let peer = (!config.cluster.peers.is_empty()).then_some(("listen.peer", config.listen.peer));
-    let amqp = config.additions().amqp.map(|it| ("listen.amqp", it.get()));
+    let amqp = config.listen.amqp.map(|it| ("listen.amqp", it.get()));
     for (key, address) in [Some(("listen.mq", config.listen.mq)), peer, amqp]
         .into_iter()
         .flatten()
@@ -154,8 +147,8 @@ pub async fn run_with_web(
     on_ready: impl FnOnce(Ready) + Send,
 ) -> Result<(), RunError> {
     // A developer's machine often has another broker on the AMQP ports.
-    if let (Some(_), Some(address)) = (app.development_port(), config.additions().amqp) {
-        config.set_amqp_address(AmqpAddress::Preferably(address.get()));
+    if let (Some(_), Some(address)) = (app.development_port(), config.listen.amqp) {
+        config.listen.amqp = Some(AmqpAddress::Preferably(address.get()));
     }
     run_with(config, None, Some(app), shutdown, |ready, _| {
         on_ready(ready)
@@ -198,7 +191,7 @@ pub(crate) async fn run_with(
     let mq = listen("listen.mq", config.listen.mq, connections.security())?;
     // Where the configuration says port 0, it is one that was free.
     config.listen.mq = mq.local_addr();
-    let amqp = config.additions().amqp.map(|wanted| {
+    let amqp = config.listen.amqp.map(|wanted| {
         let at = |address| listen("listen.amqp", address, connections.security());
         match wanted {
             AmqpAddress::Exactly(address) => at(address),
@@ -210,7 +203,7 @@ pub(crate) async fn run_with(
     let amqp = amqp.transpose()?;
     let amqp_address = amqp.as_ref().map(Listener::local_addr);
     if let Some(address) = amqp_address {
-        config.set_amqp_address(AmqpAddress::Exactly(address));
+        config.listen.amqp = Some(AmqpAddress::Exactly(address));
     }
     let peer = has_peers.then(|| listen("listen.peer", config.listen.peer, connections.security()));
     // A limit that suits applications must not partition the cluster.
@@ -502,6 +495,7 @@ async fn serve(
         }
     }
     Box::pin(autoconfig::mark_new(node)).await?;
+    Box::pin(migrate::wait_for_command_version(host)).await?;
     node.start_queue_managers().await?;
     if let Some(script) = first_objects {
         commands::run_once(server, script).await?;

@@ -13,13 +13,14 @@ use ferrymq_engine::{
     ClientReply, ClientRequest, Failure, Reply, Request, SubscriptionExport, TopicReply,
     TopicRequest,
 };
+use ferrymq_proto::member_v1::topic_call::Question;
 use ferrymq_types::{HomeKey, QueueManagerName, ReasonCode};
 
 use crate::engine_thread::handle::{Connection, unexpected};
 use crate::homes::Homes;
 
 pub(crate) use arrivals::{check_arrived, check_arrived_at, forget_ended};
-pub(crate) use calls::{TopicCall, answer};
+pub(crate) use calls::answer;
 pub(crate) use promises::{CaughtUp, catch_up};
 pub(crate) use retained::clear_elsewhere;
 pub(crate) use transfer::{hand_over, prepare_hand_over};
@@ -79,7 +80,7 @@ pub(crate) async fn other_holder(homes: &Homes, name: &str) -> Option<QueueManag
     {
         return None;
     }
-    match calls::call(homes, &home, calls::Question::Find(name.to_owned())).await {
+    match calls::call(homes, &home, Question::Find(name.to_owned())).await {
         Err(failure) if failure.reason == ReasonCode::NO_SUBSCRIPTION => None,
         _ => Some(home),
     }

@@ -52,7 +52,7 @@ impl WebNode {
     /// `listen.https_prefix`, without a final slash.
     #[must_use]
     pub fn path_prefix(&self) -> &str {
-        self.config().additions().https_prefix.trim_end_matches('/')
+        self.config().listen.https_prefix.trim_end_matches('/')
     }
 
     /// The node waits for these tasks when it stops.

@@ -19,7 +19,6 @@ pub use group::{
     MemberStatus, PeerService, Proposer, Replica, ReplicaConfig, ReplicaError, ReplicaServer,
     Replicas, Role, Start, Survey, Transport, next_beat,
 };
-#[doc(hidden)]
 pub use storage::sim;
 pub use storage::{
     ReplicaOptions, ReplicaReader, ReplicaStore, StoreHealth, StoreKind, StoredReplica, inspect,

@@ -23,7 +23,6 @@ mod verification;
 pub use database::{RocksOptions, Visit};
 pub use kv::{Durability, Kv, KvBatch};
 pub use maintenance::RowUsage;
-#[doc(hidden)]
 pub use managed::log_journal_shortage;
 pub use managed::{ManagedStore, UpkeepTask};
 pub use rows::RocksRows;

@@ -12,7 +12,6 @@ const FILES_AT_ONCE: usize = 32;
 
 /// The disk space that messages take in a row store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct RowUsage {
     /// Bytes of the files of messages and bodies.
     pub bytes: u64,

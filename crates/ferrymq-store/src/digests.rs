@@ -17,7 +17,6 @@ const BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// The rows of a table from some key on.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct RowDigests {
     /// The last write set that they include.
     pub position: Position,

@@ -162,7 +162,6 @@ pub(crate) struct Overlay {
 
 /// The changes that checkpoints have yet to write to the row store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct CheckpointBacklog {
     /// Estimate of the disk space that they need, in bytes, before compression.
     pub bytes: u64,

@@ -289,7 +289,6 @@ impl RowCounts {
 
 /// Adjacent rows of a table.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct RowRange {
     /// The table.
     pub table: Table,

@@ -39,7 +39,6 @@ pub struct TlsFiles {
 
 /// A node's optional TLS settings.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct TlsOptions {
     /// The file with the password of the node's key and of its PKCS#12 files.
     pub password_file: Option<PathBuf>,
@@ -63,7 +62,6 @@ pub enum ClientVerification {
 
 /// How one accepted connection differs from the default configuration.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct HandshakeOptions {
     /// The label of the certificate to present. MQSC `CERTLABL`.
     pub label: Option<String>,

@@ -15,7 +15,6 @@ use crate::revocation::RevocationList;
 
 /// The public contents of a file.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Inspection {
     /// Its certificates, in order.
     pub certificates: Vec<CertificateDetails>,
@@ -25,7 +24,6 @@ pub struct Inspection {
 
 /// A certificate with its extensions. Nothing in it is verified.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct CertificateDetails {
     /// Names, serial number and validity.
     pub certificate: PeerCertificate,

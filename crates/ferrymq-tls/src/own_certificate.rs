@@ -19,7 +19,6 @@ use crate::verifier::explain;
 
 /// The files of a labelled certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct KeyFiles {
     /// The certificate, followed by intermediate certificates.
     pub certificate: PathBuf,

@@ -21,7 +21,6 @@ const NOTICE_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
 
 /// A fault in a node's TLS files.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct TlsProblem {
     /// Its kind.
     pub kind: ProblemKind,
@@ -33,7 +32,6 @@ pub struct TlsProblem {
 
 /// The kinds of [`TlsProblem`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ProblemKind {
     /// A certificate of the node has expired or is not valid yet.
     OutOfDate,

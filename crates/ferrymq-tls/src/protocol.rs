@@ -31,7 +31,6 @@ pub(crate) fn provider(spec: Option<CipherSpec>) -> Arc<CryptoProvider> {
 /// The handshake precedes the first call, yet must follow the channel's `CERTLABL` and `SSLCIPH`. Using ALPN leaves the server name
 /// (SNI) free for load balancers. A hint grants nothing: the channel checks the connection when it is used.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ChannelHint {
     /// The channel.
     pub channel: ChannelName,

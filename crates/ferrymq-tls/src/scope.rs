@@ -13,7 +13,6 @@ use crate::trust::PeerRole;
 
 /// Whose certificates an authority may issue. The default is nobody's.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct TrustScope {
     /// Nodes of the cluster, also as partners of any message channel.
     pub nodes: bool,
@@ -81,7 +80,6 @@ impl TrustScope {
 
 /// What a peer uses its certificate for.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Purpose {
     /// To be a node of the cluster.
     Node,

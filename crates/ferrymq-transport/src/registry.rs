@@ -24,7 +24,6 @@ struct State {
 
 /// An entry of a [`ConnectionRegistry`].
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct OpenConnection {
     /// Counts from 1 in the order of registration.
     pub number: u64,

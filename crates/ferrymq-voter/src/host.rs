@@ -8,7 +8,6 @@ use std::time::{Duration, SystemTime};
 
 /// The identity of a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct FileStamp {
     /// Differs between a file and its copies.
     pub identity: u64,

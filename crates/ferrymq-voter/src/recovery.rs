@@ -9,7 +9,6 @@ pub const POWER_CUT_WAIT: Duration = Duration::from_secs(120);
 
 /// The id of a log entry. The order is that of Raft's election restriction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub struct LogPoint {
     /// The term of the leader that made it.
     pub term: u64,
@@ -34,7 +33,6 @@ impl LogPoint {
 
 /// Why a voter is in recovery, from the weakest evidence to the strongest. The numbers are stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Cause {
     /// The machine restarted while the voter ran. Nothing shows a loss, but its record may be as old as its log.
     PowerCut = 1,
@@ -83,7 +81,6 @@ impl fmt::Display for Cause {
 
 /// The state of a member of the group. That of a peer must have been asked for after the voter was opened.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Report {
     /// The term of its vote.
     pub term: u64,
@@ -115,7 +112,6 @@ impl Report {
 
 /// What the caller of [`crate::Voter::review`] must do or say.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Step {
     /// The voter is not in recovery.
     Done,

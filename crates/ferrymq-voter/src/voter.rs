@@ -29,7 +29,6 @@ const WRITE_BACK_DELAY_MAX: Duration = Duration::from_secs(60);
 
 /// What was read from a Raft log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Found {
     /// The term of the stored vote; 0 without one.
     pub term: u64,

@@ -96,9 +96,12 @@ impl Channel for Receiver {
         });
         let answers = frames.take_while(|a| std::future::ready(a.is_some()));
         let answers = answers.flat_map(|a| stream::iter(a.unwrap_or_default()));
-        Ok(Response::new(Box::pin(
-            answers.map(|frame| Ok(pb::RunResponse { frame })),
-        )))
+        Ok(Response::new(Box::pin(answers.map(|frame| {
+            Ok(pb::RunResponse {
+                frame,
+                details: None,
+            })
+        }))))
     }
 
     async fn serve(

@@ -241,7 +241,6 @@ async fn regression_both_versions_of_reflection_describe_error_details() {
     for version in ["v1", "v1alpha"] {
         for wanted in [
             MessageRequest::FileContainingSymbol("google.rpc.ErrorInfo".into()),
-            // It is newer than the frozen types.
             MessageRequest::FileContainingSymbol("ferrymq.storage.v1.UndoState".into()),
             MessageRequest::FileByFilename("google/protobuf/duration.proto".into()),
         ] {

@@ -68,18 +68,13 @@ async fn regression_only_clients_that_expect_chunks_get_them() {
     for length in lengths {
         assert_eq!(session.delivery().await.message.unwrap().data.len(), length);
     }
-    // The first release of the Rust client sends only the channel.
-    for (metadata, length) in [
-        (vec![CHANNEL, AGENT, ("ferrymq-chunks", "true")], MIB),
-        (vec![CHANNEL], 4 * MIB),
-    ] {
-        let mut stub = stub_with(&nodes.application(1), &metadata).await;
-        stub.put(put_to("B", vec![7; length])).await.unwrap();
-        let mut session = Session::open(&mut stub).await;
-        let answer = session.call(get("B", 0)).await;
-        assert!(matches!(answer, Answer::Get(got) if got.data_length as usize == length));
-        assert!(matches!(session.answer(1).await, Answer::Chunk(_)));
-    }
+    let metadata = [CHANNEL, AGENT, ("ferrymq-chunks", "true")];
+    let mut stub = stub_with(&nodes.application(1), &metadata).await;
+    stub.put(put_to("B", vec![7; MIB])).await.unwrap();
+    let mut session = Session::open(&mut stub).await;
+    let answer = session.call(get("B", 0)).await;
+    assert!(matches!(answer, Answer::Get(got) if got.data_length as usize == MIB));
+    assert!(matches!(session.answer(1).await, Answer::Chunk(_)));
 }
 
 #[tokio::test]

@@ -393,7 +393,15 @@ async fn is_partner(caller: &Caller, path: &str) -> bool {
         }));
         format!(
             "{:?}",
-            call::<RunRequest>(caller, path, RunResponse { frame }).await
+            call::<RunRequest>(
+                caller,
+                path,
+                RunResponse {
+                    frame,
+                    details: None
+                }
+            )
+            .await
         )
     } else {
         let bind = Bind {

@@ -3,12 +3,8 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use ferrymq_proto::admin_v1::{BrowseMessagesRequest, dlq_client::DlqClient};
-use ferrymq_proto::storage::StoredRow as _;
-use ferrymq_proto::v1::messaging_client::MessagingClient;
 use ferrymq_tests::command_line::{Home, Served, check, json};
-use ferrymq_tests::traffic::{get_from, put_to};
-use ferrymq_types::MessageRow;
+use ferrymq_tests::small_disk::SmallDisk;
 use prost::Message as _;
 use prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorSet};
 use serde_json::Value;
@@ -19,7 +15,9 @@ const RELEASE: &str = "tests/fixtures/release-0.1";
 
 const SECOND_RELEASE: &str = "tests/fixtures/release-cc3105b";
 
-const LAST_RELEASE: &str = "tests/fixtures/release-47023ef";
+const THIRD_RELEASE: &str = "tests/fixtures/release-47023ef";
+
+const LAST_RELEASE: &str = "tests/fixtures/release-c3ee5f7e";
 
 /// The same data in the store of a replica, written by `create.sh --replica` of [`RELEASE`].
 const REPLICA: &str = "tests/fixtures/journal-format-2";
@@ -64,15 +62,13 @@ fn check_stored_data(fixture: &str, prepare: &str) {
         };
         let state = json(&run(&["cluster", "upgrade", "-o", "json"]));
         assert_eq!(state["awaits_confirmation"], start < 2);
-        // Release 0.2.0 reads the formats 1 and 2.
-        let format = fs::read(path("data/qmgrs/QM1/journal/journal.meta")).unwrap()[8];
-        assert_eq!(format <= 2, start < 2);
+        // So that releases before 0.3.0 refuse the store.
+        shell::run(
+            &home,
+            "eventually \"od -An -tu1 -j8 -N1 data/qmgrs/QM1/journal/journal.meta | grep '[34]'\"",
+        );
         if start == 1 {
             run(&["cluster", "upgrade", "--confirm"]);
-            shell::run(
-                &home,
-                "eventually \"od -An -tu1 -j8 -N1 data/qmgrs/QM1/journal/journal.meta | grep '[34]'\"",
-            );
         }
         // Purged messages are kept for a limited time, which has passed or will pass.
         let records = |text: &str| {
@@ -153,6 +149,15 @@ fn a_backup_of_the_last_release_restores_whole() {
 }
 
 #[test]
+fn a_data_directory_and_a_backup_of_the_third_release_open_whole() {
+    check_stored_data(THIRD_RELEASE, "ferrymq store check data");
+    check_stored_data(
+        THIRD_RELEASE,
+        "rm -r data; ferrymq backup restore backup data",
+    );
+}
+
+#[test]
 fn a_data_directory_and_a_backup_of_the_second_release_open_whole() {
     check_stored_data(SECOND_RELEASE, "ferrymq store check data");
     check_stored_data(
@@ -161,7 +166,8 @@ fn a_data_directory_and_a_backup_of_the_second_release_open_whole() {
     );
 }
 
-/// Starts the three nodes in `archive`, which `ferrymq init` made with `options`, and runs a script as their administrator.
+/// Runs a script as the administrator of the three nodes in `archive`, which `ferrymq init` made with `options`.
+/// `start N...` starts nodes and waits until they listen.
 fn run_on_cluster(archive: &str, options: &str, script: &str) -> Home {
     // The stored peer addresses are fixed, so test runs on one machine take turns.
     let lock = std::env::temp_dir().join("ferrymq-cluster-fixture.lock");
@@ -176,8 +182,10 @@ fn run_on_cluster(archive: &str, options: &str, script: &str) -> Home {
         # For the certificates; the archive has the configuration.
         ferrymq init . --hosts 127.2.0.1,127.2.0.1,127.2.0.1 --port 21414 {options}
         tar xf '{}'
-        for n in 1 2 3; do ferrymq serve --config node$n/ferrymq.toml >$n.out & done
-        for n in 1 2 3; do eventually "grep listens $n.out"; done
+        start() {{
+            for n; do ferrymq serve --config node$n/ferrymq.toml >$n.out 2>$n.log & done
+            for n; do eventually "grep listens $n.out"; done
+        }}
         . ./admin.env
         {script}
         "#,
@@ -188,10 +196,19 @@ fn run_on_cluster(archive: &str, options: &str, script: &str) -> Home {
 }
 
 #[test]
+fn undoable_refused_and_moving_messages_of_the_third_release_stay_usable() {
+    check_uniform_cluster(THIRD_RELEASE);
+}
+
+#[test]
 fn undoable_refused_and_moving_messages_of_the_last_release_stay_usable() {
+    check_uniform_cluster(LAST_RELEASE);
+}
+
+fn check_uniform_cluster(release: &str) {
     let script = r"
+        start 1 2 3
         eventually 'ferrymq cluster health'
-        ferrymq cluster upgrade --confirm
         ferrymq -m QM1 dlq undo --all --yes
         ferrymq -m QM1 dlq undo $(cat operation) --yes
         ferrymq -m QM1 browse KEPT -o ndjson >kept.new
@@ -203,11 +220,7 @@ END
         ferrymq -m QM1 get CLOSED | grep refused
         ferrymq -m QM3 get MOVING --wait 120s -o ndjson >moved
         ";
-    let home = run_on_cluster(
-        &format!("{LAST_RELEASE}/uniform.tar.xz"),
-        "--uniform",
-        script,
-    );
+    let home = run_on_cluster(&format!("{release}/uniform.tar.xz"), "--uniform", script);
     let [new, old, moved] = ["kept.new", "kept.ndjson", "moved"].map(|name| {
         let text = fs::read_to_string(home.directory.path().join(name)).unwrap();
         Value::from_iter(text.lines().map(json))
@@ -222,22 +235,20 @@ END
 fn an_upgrade_is_confirmed_only_by_an_operator_and_with_every_node() {
     let script = r#"
         refused() { if "${@:2}" >said 2>&1; then false; else grep -F -- "$1" said; fi; }
-        ordered="DEFINE QLOCAL(ORDERED) ORDERKEY('account')"
+        policy="DEFINE REDELIVERY('A') BOEXEMPT(YES)"
+        start 1 2 3
         eventually 'ferrymq cluster health --skip-channels 2>&1 | grep "can be taken back"'
-        refused 'cluster upgrade --confirm' ferrymq -m QM1 mqsc -e "$ordered"
+        refused 'cluster upgrade --confirm' ferrymq -m QM1 mqsc -e "$policy"
         kill $! && wait $!
         eventually 'ferrymq cluster upgrade | grep "node3 does not answer"'
         refused 'node3 does not answer' ferrymq cluster upgrade --confirm
-        ferrymq serve --config node3/ferrymq.toml >3.out &
+        start 3
         eventually 'ferrymq cluster health --skip-channels'
-        formats() { for meta in $(find . -name journal.meta); do od -An -tu1 -j8 -N1 $meta; done | sort -u | xargs; }
-        test "$(formats)" = '1 2'
         # The connected node passes the confirmation on.
         eventually 'ferrymq cluster leader transfer node2'
         ferrymq cluster upgrade --confirm
         ferrymq cluster upgrade --confirm | grep 'no older release'
-        eventually 'test "$(formats)" = "3 4"'
-        ferrymq -m QM1 mqsc -e "$ordered"
+        ferrymq -m QM1 mqsc -e "$policy"
         "#;
     run_on_cluster(
         &format!("{LAST_RELEASE}/cluster.tar.xz"),
@@ -247,25 +258,64 @@ fn an_upgrade_is_confirmed_only_by_an_operator_and_with_every_node() {
 }
 
 #[test]
-fn regression_an_upgrade_that_closes_queues_names_them_and_waits_for_their_records() {
+fn older_data_is_converted_by_a_majority_if_a_member_is_lost() {
+    let script = r"
+        start 1 2
+        for n in 1 2 3; do eventually 'ferrymq browse -m QM'$n' KEPT | grep order'; done
+        ferrymq cluster upgrade -o json | jq -e .awaits_confirmation
+        ";
+    run_on_cluster(
+        &format!("{THIRD_RELEASE}/cluster.tar.xz"),
+        "--replicas 3",
+        script,
+    );
+}
+
+#[test]
+fn older_data_on_the_only_remaining_node_opens_after_a_forced_recovery() {
+    let script = r"
+        ferrymq serve --config node1/ferrymq.toml 2>waiting.log &
+        eventually 'grep FMQ9040I waiting.log | grep cluster.recover'
+        kill $! && wait
+        ferrymq cluster recover --config node1/ferrymq.toml --yes
+        start 1
+        ferrymq replica recover QM1 --from node1 --yes
+        ferrymq browse -m QM1 KEPT | grep order
+        ";
+    run_on_cluster(
+        &format!("{THIRD_RELEASE}/cluster.tar.xz"),
+        "--replicas 3",
+        script,
+    );
+}
+
+#[test]
+fn older_data_on_a_full_disk_opens_once_there_is_room() {
+    let home = Home::new();
+    let Some(disk) = SmallDisk::mount(home.directory.path().join("data"), 256) else {
+        return;
+    };
+    let archive = repository(THIRD_RELEASE).join("node.tar.gz");
+    shell::run(&home, &format!("tar xzf '{}'", archive.display()));
+    let filler = disk.fill();
     let script = r#"
-        eventually 'ferrymq cluster health --skip-channels'
-        app() { ferrymq "$@" -m QM2 --channel APP.SVRCONN --cert certs/app.crt --key certs/app.key; }
-        ferrymq mqsc -m QM2 -e 'DEFINE QLOCAL(DLQ)'
-        ferrymq put -m QM2 DLQ waiting
-        app get DLQ && exit 1
-        eventually 'ferrymq cluster health --skip-channels 2>&1 | grep "QM2: .* on DLQ from GROUP"'
-        ferrymq cluster upgrade -q --confirm 2>said && exit 1
-        grep 'was not confirmed' said
-        ferrymq cluster upgrade -o json | jq -e '.awaits_confirmation and (.lost_access | length) == 2'
-        grep -oP "restore the access with \K.*'Applications'.*" said | ferrymq mqsc -m QM2
-        app get DLQ | grep waiting
-        ferrymq cluster upgrade --confirm && exit 1
-        ferrymq mqsc -m QM2 -e "SET AUTHREC PROFILE(DLQ) OBJTYPE(QUEUE) PRINCIPAL('ferrymq-mca') AUTHADD(NONE)"
-        ferrymq cluster upgrade --confirm
+        sed -i "s/127.0.0.1:0/$host:21414/" ferrymq.toml
+        until ferrymq serve --config ferrymq.toml >out 2>>log; do sleep 1; done &
+        eventually 'grep -i -e full -e space log'
+        rm FILLER
+        eventually "ferrymq browse ORDERS --url http://$host:21414 | grep 'order 2'"
+        "#;
+    shell::run(&home, &script.replace("FILLER", &filler.to_string_lossy()));
+}
+
+#[test]
+fn the_conversion_of_older_data_names_the_queues_that_it_closes() {
+    let script = r#"
+        start 1 2 3
+        grep FMQ9080W 1.log | grep 'on DLQ from GROUP'
         "#;
     run_on_cluster(
-        &format!("{LAST_RELEASE}/cluster.tar.xz"),
+        &format!("{THIRD_RELEASE}/cluster.tar.xz"),
         "--replicas 3",
         script,
     );
@@ -299,16 +349,27 @@ fn regression_dynamic_and_cluster_queues_that_an_upgrade_closes_are_named_too() 
 
 #[test]
 fn a_replicated_cluster_of_the_second_release_opens_whole() {
-    check_replicated_cluster(SECOND_RELEASE);
+    check_replicated_cluster(&format!("{SECOND_RELEASE}/cluster.tar.xz"));
+}
+
+#[test]
+fn a_replicated_cluster_of_the_third_release_opens_whole() {
+    check_replicated_cluster(&format!("{THIRD_RELEASE}/cluster.tar.xz"));
 }
 
 #[test]
 fn a_replicated_cluster_of_the_last_release_opens_whole() {
-    check_replicated_cluster(LAST_RELEASE);
+    check_replicated_cluster(&format!("{LAST_RELEASE}/cluster.tar.xz"));
 }
 
-fn check_replicated_cluster(release: &str) {
+#[test]
+fn an_unconfirmed_cluster_of_the_last_release_opens_whole() {
+    check_replicated_cluster(&format!("{LAST_RELEASE}/unconfirmed.tar.xz"));
+}
+
+fn check_replicated_cluster(archive: &str) {
     let script = r"
+        start 1 2 3
         ferrymq replica status --wait
         ferrymq auth user list -o json >users.new
         for n in 1 2 3; do
@@ -319,7 +380,7 @@ fn check_replicated_cluster(release: &str) {
         ferrymq put -m QM1 ORDERS.QM2 'sent 3'
         ferrymq get -m QM2 ORDERS --count 3 --wait 120s -o ndjson >received
         ";
-    let home = run_on_cluster(&format!("{release}/cluster.tar.xz"), "--replicas 3", script);
+    let home = run_on_cluster(archive, "--replicas 3", script);
     let read = |name: &str| fs::read_to_string(home.directory.path().join(name)).unwrap();
     let records = |name: &str| {
         let all = read(name);
@@ -344,14 +405,13 @@ fn check_replicated_cluster(release: &str) {
 
 #[test]
 fn every_http_route_remains() {
-    let lists =
-        [SECOND_RELEASE, LAST_RELEASE].map(|release| repository(release).join("routes.txt"));
-    let old = String::from_iter(lists.iter().map(|list| fs::read_to_string(list).unwrap()));
-    assert!(old.lines().count() > 150);
+    let list = repository(LAST_RELEASE).join("routes.txt");
+    let old = fs::read_to_string(&list).unwrap();
+    assert!(old.lines().count() > 100);
     let script = format!(
         "'{}/routes.sh' ferrymq '{}'",
-        repository(SECOND_RELEASE).display(),
-        lists[1].display()
+        repository(LAST_RELEASE).display(),
+        list.display()
     );
     let new = shell::run(&Home::new(), &script);
     let lost = &BTreeSet::from_iter(old.lines()) - &BTreeSet::from_iter(new.lines());
@@ -361,9 +421,8 @@ fn every_http_route_remains() {
 #[test]
 fn every_command_and_flag_remains() {
     let home = Home::new();
-    let lists = [RELEASE, SECOND_RELEASE, LAST_RELEASE]
-        .map(|release| fs::read_to_string(repository(release).join("flags.txt")).unwrap());
-    for line in lists.iter().flat_map(|list| list.lines()) {
+    let list = fs::read_to_string(repository(LAST_RELEASE).join("flags.txt")).unwrap();
+    for line in list.lines() {
         let (command, flags) = line.split_once(':').unwrap();
         let help = check(
             &home.run(&Vec::from_iter(
@@ -417,12 +476,12 @@ fn schema(descriptors: &[u8]) -> BTreeSet<String> {
             &file.enum_type,
         );
         for service in &file.service {
-            lines.extend(
-                service
-                    .method
-                    .iter()
-                    .map(|method| format!("{}.{} {method:?}", file.package(), service.name())),
-            );
+            for it in &service.method {
+                let (name, types) = (it.name(), (it.input_type(), it.output_type()));
+                let streams = (it.client_streaming(), it.server_streaming());
+                let scope = format!("{}.{}", file.package(), service.name());
+                lines.insert(format!("{scope} {name} {types:?} {streams:?}"));
+            }
         }
     }
     lines
@@ -430,57 +489,8 @@ fn schema(descriptors: &[u8]) -> BTreeSet<String> {
 
 #[test]
 fn every_call_and_field_remains() {
-    for release in [RELEASE, SECOND_RELEASE, LAST_RELEASE] {
-        let old = schema(&fs::read(repository(release).join("descriptors.bin")).unwrap());
-        assert!(old.len() > 500);
-        let lost = &old - &schema(ferrymq_proto::DESCRIPTOR_SET);
-        assert!(lost.is_empty(), "{release}: {lost:#?}");
-    }
-}
-
-#[tokio::test]
-async fn the_frozen_clients_read_a_message_that_has_newer_fields() {
-    let [frozen, released] = [
-        "crates/ferrymq-proto/frozen_descriptors.bin",
-        "tests/fixtures/release-47023ef/descriptors.bin",
-    ]
-    .map(|file| fs::read(repository(file)).unwrap());
-    assert!(frozen == released, "the frozen descriptors have changed");
-    let home = Home::new();
-    let archive = repository(LAST_RELEASE).join("node.tar.gz");
-    shell::run(
-        &home,
-        &format!("tar xzf '{}' ferrymq.toml", archive.display()),
-    );
-    let config = home.directory.path().join("ferrymq.toml");
-    let node = Served::start(&home, config.to_str().unwrap());
-    let run = |script| shell::run(&home, &format!("export FERRYMQ_URL={}\n{script}", node.url));
-    // The format rises with the command version.
-    run("eventually 'od -An -tu1 -j8 -N1 data/qmgrs/QM1/journal/journal.meta | grep -vw 1'");
-    run("eventually 'od -An -tu1 -j8 -N1 data/metadata/log/journal.meta | grep -vw 1'");
-    run("ferrymq mqsc -e 'DEFINE QLOCAL(A)'; ferrymq mqsc -e 'DEFINE QLOCAL(B)'");
-
-    let mut messaging = MessagingClient::connect(node.url.clone()).await.unwrap();
-    messaging.put(put_to("A", "x")).await.unwrap();
-    run("ferrymq dlq move A B --all --yes");
-    let mut dlq = DlqClient::connect(node.url.clone()).await.unwrap();
-    let request = BrowseMessagesRequest {
-        queue: "B".into(),
-        export: true,
-        ..Default::default()
-    };
-    let mut answers = dlq.browse_messages(request).await.unwrap().into_inner();
-    let found = answers.message().await.unwrap().unwrap().found.unwrap();
-    let frozen = ferrymq_proto::storage_v1::MessageRow::decode(&*found.record).unwrap();
-    let has_undo_state = [MessageRow::from_stored(&found.record), frozen.try_into()].map(|row| {
-        let done = row.unwrap().descriptor.failure.unwrap().intervention;
-        let before = done.unwrap().moved.unwrap().before;
-        before.intervention.unwrap().undo.is_some()
-    });
-    assert_eq!(has_undo_state, [true, false]);
-    let got = messaging.get(get_from("B")).await.unwrap().into_inner();
-    let Some(ferrymq_proto::v1::get_response::Result::Message(message)) = got.result else {
-        panic!("{got:?}");
-    };
-    assert_eq!(message.data, "x");
+    let old = schema(&fs::read(repository(LAST_RELEASE).join("descriptors.bin")).unwrap());
+    assert!(old.len() > 500);
+    let lost = &old - &schema(ferrymq_proto::DESCRIPTOR_SET);
+    assert!(lost.is_empty(), "{lost:#?}");
 }

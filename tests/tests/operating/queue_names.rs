@@ -14,7 +14,6 @@ long=hr.notification-email-requests-of-the-payroll-service
 # Also waits until the store has raised its format, and so takes long names.
 name_long_queue() { eventually "ferrymq mqsc -e \"ALTER QLOCAL('$long')\" && has $long ferrymq mqsc -e 'DISPLAY QLOCAL(*)'"; }
 start
-ferrymq cluster upgrade --confirm
 eventually "ferrymq mqsc -e \"DEFINE REDELIVERY('pay-in.*') MAXFAIL(1) DLQMODE(INDIVIDUAL) REPLACE\""
 "#;
 

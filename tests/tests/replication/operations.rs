@@ -111,7 +111,7 @@ async fn regression_a_recovery_discards_a_later_copy_only_when_told_to() {
     let client = group.nodes.admin_client(2).await;
     let refusal = client
         .replication()
-        .force_recovery("QM1", "n2")
+        .recover_from_copy("QM1", "n2", false)
         .await
         .unwrap_err();
     assert_has(&refusal.to_string(), "node n3 has a later copy");
@@ -202,6 +202,20 @@ impl Replication for AnswersOnce {
         &self,
         _: Request<pb::ForceRecoveryRequest>,
     ) -> Result<Response<pb::ForceRecoveryResponse>, Status> {
+        Err(Status::unimplemented("recover"))
+    }
+
+    async fn list_copies(
+        &self,
+        _: Request<pb::ListCopiesRequest>,
+    ) -> Result<Response<pb::ListCopiesResponse>, Status> {
+        Err(Status::unimplemented("copies"))
+    }
+
+    async fn recover_from_copy(
+        &self,
+        _: Request<pb::RecoverFromCopyRequest>,
+    ) -> Result<Response<pb::RecoverFromCopyResponse>, Status> {
         Err(Status::unimplemented("recover"))
     }
 }

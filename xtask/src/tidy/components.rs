@@ -35,7 +35,6 @@ const ADMIN: Ordered = Ordered {
 
 const ADMIN_ORDER: &[&str] = &[
     // Shared types, and calls to the node.
-    "schema",
     "runtime",
     "error",
     "secret",
@@ -63,7 +62,6 @@ const ADMIN_ORDER: &[&str] = &[
 
 const RUNTIME_ORDER: &[&str] = &[
     // Configuration and the data directory.
-    "schema",
     "text",
     "concurrency",
     "ids",
@@ -98,6 +96,7 @@ const RUNTIME_ORDER: &[&str] = &[
     "host",
     "releases",
     "store_format",
+    "migrate",
     // Security.
     "audit",
     "authorities",

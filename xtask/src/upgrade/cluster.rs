@@ -1,110 +1,50 @@
 //! A cluster as a release sets it up, with a choice of binary for each node and client.
 
 use std::fs;
-use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
 use ferrymq_launcher::{Launcher, Process, retry};
 
-use crate::release;
-use crate::run::{Workspace, stdout};
+use crate::run::stdout;
 
 pub(super) const NODES: [usize; 3] = [1, 2, 3];
 const TIMEOUT: Duration = Duration::from_secs(180);
 
-/// The cluster that an upgrade starts from.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Origin {
-    /// The example in the first release's `cluster-config`.
-    Example,
-    /// Written by `ferrymq init`, with this many copies of each queue manager.
-    Init { replicas: usize },
-}
-
-impl Origin {
-    /// The clusters that a binary can set up. The first release has no `init`.
-    pub(super) fn all_of(binary: &Path) -> Result<Vec<Self>, String> {
-        let help = stdout(Command::new(binary).arg("--help"))?;
-        if help.lines().any(|line| line.starts_with("  init ")) {
-            return Ok(vec![Self::Init { replicas: 1 }, Self::Init { replicas: 3 }]);
-        }
-        Ok(vec![Self::Example])
-    }
-
-    pub(super) fn is_replicated(self) -> bool {
-        matches!(self, Self::Init { replicas: 2.. })
-    }
-
-    /// The nodes that have a copy of queue manager `n`.
-    pub(super) fn nodes_of(self, n: usize) -> Vec<usize> {
-        if self.is_replicated() {
-            NODES.to_vec()
-        } else {
-            vec![n]
-        }
-    }
-
-    /// The configuration file of node `n`.
-    pub(super) fn config(self, n: usize) -> String {
-        match self {
-            Self::Example => format!("qm{n}.toml"),
-            Self::Init { .. } => format!("node{n}/ferrymq.toml"),
-        }
-    }
+/// The configuration file of node `n`.
+pub(super) fn config(n: usize) -> String {
+    format!("node{n}/ferrymq.toml")
 }
 
 /// A `ferrymq` binary that runs in the cluster's directory.
 #[derive(Clone, Copy)]
 pub(super) struct Release<'a> {
     launcher: &'a Launcher,
-    origin: Origin,
+    /// The copies of each queue manager.
+    replicas: usize,
 }
 
 impl<'a> Release<'a> {
-    pub(super) fn new(launcher: &'a Launcher, origin: Origin) -> Self {
-        Self { launcher, origin }
+    pub(super) fn new(launcher: &'a Launcher, replicas: usize) -> Self {
+        Self { launcher, replicas }
     }
 
     /// Writes the configuration and the certificates.
-    pub(super) fn configure(self, workspace: &Workspace) -> Result<(), String> {
-        let address = address();
-        if let Origin::Init { replicas } = self.origin {
-            let hosts = NODES.map(|_| address.as_str()).join(",");
-            self.run(&format!("init . --hosts {hosts} --replicas {replicas}"))?;
-            // Under this load, the default election timeout causes constant failovers on a small machine.
-            return NODES.into_iter().try_for_each(|n| {
-                let name = self.origin.config(n);
-                let text = fs::read_to_string(self.launcher.directory().join(&name));
-                let text = text.map_err(|e| format!("read {name}: {e}"))?;
-                let table = "[replication]\n";
-                self.write(
-                    &name,
-                    &text.replace(table, &format!("{table}election_timeout = \"2s\"\n")),
-                )
-            });
-        }
-        let copy = |name: &str| {
-            let object = format!("{}:cluster-config/{name}", release::FIRST);
-            let text = release::git(workspace, &["show", &object])?;
-            self.write(name, &text.replace("127.0.0.1", &address))
-        };
-        copy("cluster.toml")?;
-        self.run("cert ca CN=authority --dir certs")?;
-        self.run("cert client CN=admin,O=FerryMQ --dir certs --out certs/admin")?;
-        self.run("cert client CN=app,OU=Applications,O=FerryMQ --dir certs --out certs/app")?;
-        for n in NODES {
-            copy(&format!("qm{n}.toml"))?;
-            copy(&format!("objects-qm{n}.mqsc"))?;
-            self.run(&format!(
-                "cert server CN=QM{n},O=FerryMQ --dir certs --out certs/QM{n} --san {address}"
-            ))?;
-        }
-        Ok(())
+    pub(super) fn configure(self) -> Result<(), String> {
+        let (hosts, replicas) = (NODES.map(|_| address()).join(","), self.replicas);
+        self.run(&format!("init . --hosts {hosts} --replicas {replicas}"))?;
+        // Under this load, the default election timeout causes constant failovers on a small machine.
+        NODES.into_iter().map(config).try_for_each(|name| {
+            let text = fs::read_to_string(self.launcher.directory().join(&name));
+            let text = text.map_err(|e| format!("read {name}: {e}"))?;
+            let table = "[replication]\n";
+            let longer = format!("{table}election_timeout = \"2s\"\n");
+            self.write(&name, &text.replace(table, &longer))
+        })
     }
 
-    pub(super) fn read(self, name: &str) -> Result<Vec<u8>, String> {
-        fs::read(self.launcher.directory().join(name)).map_err(|e| format!("read {name}: {e}"))
+    pub(super) fn is_replicated(self) -> bool {
+        self.replicas > 1
     }
 
     pub(super) fn write(self, name: &str, text: &str) -> Result<(), String> {
@@ -128,32 +68,32 @@ impl<'a> Release<'a> {
     }
 
     fn as_admin(self, n: usize, arguments: &str) -> Command {
-        let channel = match self.origin {
-            Origin::Example => "",
-            Origin::Init { .. } => "--channel ADMIN.SVRCONN",
-        };
-        self.client("admin", n, &[n], &format!("{channel} {arguments}"))
-    }
-
-    /// Runs a command as an administrator of queue manager `n`, on the node where it is active.
-    pub(super) fn operate(self, n: usize, arguments: &str) -> Result<String, String> {
-        let arguments = format!("--channel ADMIN.SVRCONN {arguments}");
-        stdout(&mut self.client("admin", n, &self.origin.nodes_of(n), &arguments))
+        self.client(
+            "admin",
+            n,
+            &[n],
+            &format!("--channel ADMIN.SVRCONN {arguments}"),
+        )
     }
 
     /// The command of an application of queue manager `n`.
     pub(super) fn app(self, n: usize, arguments: &str) -> Command {
+        let nodes = if self.is_replicated() {
+            &NODES[..]
+        } else {
+            &[n]
+        };
         self.client(
             "app",
             n,
-            &self.origin.nodes_of(n),
+            nodes,
             &format!("--channel APP.SVRCONN {arguments}"),
         )
     }
 
     fn client(self, user: &str, qmgr: usize, nodes: &[usize], arguments: &str) -> Command {
         let mut command = self.command(&format!("{} {arguments}", login(user, nodes)));
-        if self.origin.is_replicated() {
+        if self.is_replicated() {
             command.env("FERRYMQ_QMGR", format!("QM{qmgr}"));
         }
         command
@@ -165,16 +105,12 @@ impl<'a> Release<'a> {
     }
 
     pub(super) fn serve(self, n: usize) -> Result<Process, String> {
-        let mut command = self.command(&format!("serve --config {}", self.origin.config(n)));
+        let mut command = self.command(&format!("serve --config {}", config(n)));
         self.launcher.start(&format!("node{n}"), &mut command)
-    }
-
-    pub(super) fn has_logged(self, n: usize, id: &str) -> bool {
-        fs::read_to_string(self.launcher.log(&format!("node{n}"))).is_ok_and(|log| log.contains(id))
     }
 }
 
-/// A loopback address of this process, on which the example's ports are free.
+/// A loopback address of this process, on which the default ports are free.
 fn address() -> String {
     let [_, a, b, c] = std::process::id().to_be_bytes();
     format!("127.{}.{b}.{c}", 128 | a)

@@ -1,73 +1,60 @@
-//! A rolling upgrade of three nodes from a release, under load from that release's clients. It is taken back once, and then confirmed.
+//! A rolling upgrade of three nodes from the last release, under load from that release's clients. It is taken back once, and then confirmed.
 
 mod cluster;
 mod load;
-mod stored_fields;
 
 use std::fs;
 use std::path::Path;
 
 use ferrymq_launcher::{Launcher, Process};
 
-use cluster::{NODES, Origin, Release, eventually, stop};
+use cluster::{NODES, Release, config, eventually, stop};
 use load::{Load, bodies, body, routes};
-use stored_fields::StoredFields;
 
-use crate::run::{Workspace, stdout};
+use crate::run::stdout;
 
 /// Upgrades from the binary `old` to `new`, both absolute paths. The files stay if it fails.
-pub(crate) fn run(workspace: &Workspace, old: &Path, new: &Path) -> Result<(), String> {
-    (Origin::all_of(old)?.into_iter()).try_for_each(|origin| upgrade(workspace, origin, old, new))
+pub(crate) fn run(old: &Path, new: &Path) -> Result<(), String> {
+    upgrade(1, old, new)?;
+    upgrade(3, old, new)
 }
 
-fn upgrade(workspace: &Workspace, origin: Origin, old: &Path, new: &Path) -> Result<(), String> {
+fn upgrade(replicas: usize, old: &Path, new: &Path) -> Result<(), String> {
     let directory = std::env::temp_dir().join(format!("ferrymq-upgrade-{}", std::process::id()));
     let failed = |error| format!("{}: {error}", directory.display());
     fs::create_dir(&directory).map_err(failed)?;
-    let kind = if origin.is_replicated() {
-        "replicated"
-    } else {
-        "single-copy"
-    };
     eprintln!(
-        "xtask: {kind} queue managers; data and logs are in {}",
+        "xtask: queue managers with {replicas} copies; data and logs are in {}",
         directory.display()
     );
     let [old, new] = [old, new].map(|binary| Launcher::new(binary, &directory));
     let launchers = [old?, new?];
-    let [old, new] = launchers.each_ref().map(|l| Release::new(l, origin));
-    old.configure(workspace)?;
+    let [old, new] = launchers.each_ref().map(|l| Release::new(l, replicas));
+    old.configure()?;
     let mut nodes = [old.serve(1)?, old.serve(2)?, old.serve(3)?];
     for n in NODES {
-        eventually(|| match origin {
-            Origin::Example => old.admin(n, &format!("mqsc -f objects-qm{n}.mqsc")),
-            // The node runs its script by itself.
-            Origin::Init { .. } => old.mqsc(n, n, "DISPLAY CHANNEL(APP.SVRCONN)"),
-        })?;
+        // The node runs its script by itself.
+        eventually(|| old.mqsc(n, n, "DISPLAY CHANNEL(APP.SVRCONN)"))?;
     }
     NODES.into_iter().try_for_each(|n| populate(old, n))?;
-    let mut fields = StoredFields::write_before(old, origin)?;
 
     Load::during(old, |load| {
         load.wait_for_traffic()?;
-        if !old.run("--version")?.contains(" 0.1.0") {
-            check_return([old, new], load, &mut nodes, fields.as_ref())?;
-        }
+        check_return([old, new], load, &mut nodes)?;
         for (n, node) in NODES.into_iter().zip(&mut nodes) {
             eprintln!("xtask: upgrading node {n}");
             stop(node)?;
-            new.run(&format!("serve --check --config {}", origin.config(n)))?;
+            new.run(&format!("serve --check --config {}", config(n)))?;
             *node = new.serve(n)?;
             eventually(|| old.admin(n, "cluster health"))?;
             load.wait_for_traffic()?;
-            if origin.is_replicated() {
+            if old.is_replicated() {
                 if n == 2 {
                     check_failover(old, new, load, node)?;
                 }
                 check_switches(old, load, n)?;
             }
-            if let (1, Some(fields)) = (n, &mut fields) {
-                fields.write_during()?;
+            if n == 1 {
                 let refusal = new
                     .admin(1, "cluster upgrade --confirm")
                     .err()
@@ -81,16 +68,8 @@ fn upgrade(workspace: &Workspace, origin: Origin, old: &Path, new: &Path) -> Res
         load.wait_for_traffic()
     })?;
 
-    if let Some(fields) = &mut fields {
-        fields.write_after()?;
-        fields.check_after_crash(new, &mut nodes[0])?;
-    }
-    if origin == Origin::Example {
-        NODES.into_iter().try_for_each(|n| reset_models(old, n))?;
-    }
     NODES.into_iter().try_for_each(|n| check_stored(old, n))?;
     nodes.iter_mut().try_for_each(stop)?;
-    fields.map_or(Ok(()), |fields| fields.check_downgrade_refused())?;
     eprintln!("xtask: definitions, stored messages and dead letters are intact");
     fs::remove_dir_all(&directory).map_err(failed)
 }
@@ -100,7 +79,6 @@ fn check_return(
     [old, new]: [Release<'_>; 2],
     load: &Load,
     nodes: &mut [Process],
-    fields: Option<&StoredFields<'_>>,
 ) -> Result<(), String> {
     let mut replace_all = |release: Release<'_>| {
         NODES
@@ -122,10 +100,7 @@ fn check_return(
     expect(&new.admin(1, "cluster upgrade")?, "can be taken back;")?;
     check_forwarding(new, "UNCONFIRMED")?;
     eprintln!("xtask: taking the upgrade back");
-    match fields {
-        Some(fields) => fields.check_across(|| replace_all(old))?,
-        None => replace_all(old)?,
-    }
+    replace_all(old)?;
     check_forwarding(old, "RETURNED")
 }
 
@@ -182,18 +157,6 @@ fn check_forwarding(client: Release<'_>, prefix: &str) -> Result<(), String> {
         client.mqsc(via, qmgr, &format!("DELETE QLOCAL({queue})"))?;
         let groups = format!("-m QM{qmgr} dlq groups");
         expect(&client.admin(via, &groups)?, "rejected")?;
-    }
-    Ok(())
-}
-
-/// An upgrade from the first release raises the default MAXDEPTH of the subscription models. Nothing else may differ.
-fn reset_models(old: Release<'_>, n: usize) -> Result<(), String> {
-    for model in ["DURABLE", "NDURABLE"] {
-        old.mqsc(
-            n,
-            n,
-            &format!("ALTER QMODEL(SYSTEM.{model}.MODEL.QUEUE) MAXDEPTH(5000)"),
-        )?;
     }
     Ok(())
 }

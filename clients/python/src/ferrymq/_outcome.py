@@ -80,8 +80,8 @@ class Inquiry:
                 unit_of_work_id=self.unit_id,
                 age_ms=int((uptime() - self.sent_at) * 1000),
                 queue_manager_id=self.transport.identity.queue_manager_id,
+                put=self.put,
             )
             response = pb.ResolveUnitOfWorkResponse
             timeout = self.connector.settings.connect_timeout
-            headers = (("ferrymq-lost-put-bin", self.put.SerializeToString()),) if self.put else ()
-            return await new.call("ResolveUnitOfWork", request, response, timeout, headers=headers)
+            return await new.call("ResolveUnitOfWork", request, response, timeout)

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from ._gate import Gate
 from ._tasks import Future, Host, wait
-from ._transport import Transport
+from ._transport import Transport, is_from_node
 from .errors import BackedOutError, ConnectionLostError, MQError, Reason
 from .v1 import messaging_pb2 as pb
 
@@ -30,8 +30,7 @@ _LATE_ANSWER_SECONDS = 1.0
 _EXTENDED_WAIT_SECONDS = 10.0
 """How long a uniform cluster may hold a get for the other members' messages."""
 _UNCONFIRMED_END_SECONDS = 0.2
-_STOP_REASONS = (Reason.Q_MGR_STOPPING, Reason.IN_DOUBT, Reason.STOPPING)
-_FATAL_REASONS = (Reason.CONNECTION_BROKEN, *_STOP_REASONS)
+_FATAL_REASONS = (Reason.CONNECTION_BROKEN, Reason.Q_MGR_STOPPING, Reason.IN_DOUBT, Reason.STOPPING)
 """Answers after which a session is useless, and which leave the outcome of their call open."""
 
 
@@ -64,7 +63,7 @@ class Session:
         self.failure: MQError | None = None
         """Why the session ended; None while it is open."""
         self.stop_was_announced = False
-        """Whether the node has said that the queue manager is stopping there, as for a move."""
+        """Whether the node itself has ended the session, as for a move."""
         self.ended: Future[None] = Future()
         self.units: weakref.WeakValueDictionary[bytes, Unit] = weakref.WeakValueDictionary()
         self.consumers = 0
@@ -157,7 +156,6 @@ class Session:
 
     def fail(self, failure: MQError) -> None:
         self.failure = self.failure or failure
-        self.stop_was_announced |= failure.reason in _STOP_REASONS
         unanswered, self._pending = self._pending, {}
         self._outgoing.clear()
         # A stopping node answers each call that took effect before it ends the session with this.
@@ -211,7 +209,7 @@ class Session:
     def _route(self, answer: pb.SessionAnswer) -> None:
         call_id, kind = answer.call_id, answer.WhichOneof("answer")
         if kind == "error" and answer.error.reason in _FATAL_REASONS:
-            self.stop_was_announced |= answer.error.reason in _STOP_REASONS
+            self.stop_was_announced = True
             self.fail(MQError(Reason.CONNECTION_BROKEN, answer.error.message))
         pending = self._pending.get(call_id)
         if pending is None:
@@ -234,6 +232,7 @@ class Session:
 
     def _stream_ended(self) -> None:
         if self._stream.error and not self.ended.done:
+            self.stop_was_announced = is_from_node(self._stream.error)
             self.fail(self.transport.explain(self._stream.error))
         else:
             self.fail(MQError(Reason.CONNECTION_BROKEN, "the session has ended"))

@@ -228,6 +228,11 @@ class Transport:
         ]
 
 
+def is_from_node(error: BaseException) -> bool:
+    """Whether a node sent this error. Otherwise the connection has failed."""
+    return isinstance(error, grpc.RpcError) and bool(_error_info(error))
+
+
 def _error_info(error: grpc.RpcError) -> dict[str, str]:
     trailers: Any = error.trailing_metadata()
     for key, value in trailers or ():

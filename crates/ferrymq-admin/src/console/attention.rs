@@ -4,12 +4,12 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use ferrymq_authority::Permission;
+use ferrymq_proto::admin_v1 as pb;
 
 use super::params::{queue_url, url};
 use super::ui::{self, Html, Table, Tone, cells, format};
 use super::{Visit, channels, coverage, dead_letters, jobs, queue, queues};
 use crate::monitor::{Hold, Sample, Snapshot, is_managed, is_system};
-use crate::schema::admin::v1 as pb;
 
 /// Problems shown, unless the user asks for more.
 const SHOWN: usize = 8;

@@ -60,12 +60,9 @@ async fn ask(
     call(visit.client().dlq().preview_definition(request)).await
 }
 
-/// Checks a command without counting. A node of an older release checks it only when it is saved.
+/// Checks a command without counting.
 async fn validate(visit: &Visit, command: &Command) -> Result<pb::PreviewDefinitionResponse> {
-    match ask(visit, visit.qmgr(), command, 0).await {
-        Err(error) if error.is_of_older_release() => Ok(pb::PreviewDefinitionResponse::default()),
-        checked => checked,
-    }
+    ask(visit, visit.qmgr(), command, 0).await
 }
 
 /// Leads from a form to its preview. A command that would be refused is reported at the form, which keeps its input.

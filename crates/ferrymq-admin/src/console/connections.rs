@@ -7,7 +7,7 @@ use super::ui::{self, Html, Tone, format};
 use crate::client::call;
 use crate::error::Result;
 
-/// An error if the queue manager did not report them, as on a node of an older release.
+/// An error if the queue manager did not report them.
 #[derive(Debug)]
 pub(super) struct Details(Result<Vec<pb::ConnectionDetails>>);
 

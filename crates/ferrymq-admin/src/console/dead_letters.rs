@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use ferrymq_deadletter::cause_label;
 use ferrymq_message::origin_text;
+use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::ReasonCode;
 
 use super::params::{Params, queue_url};
@@ -13,7 +14,6 @@ use super::{Page, Visit, coverage, operations, overview, queue};
 use crate::error::Result;
 use crate::listing::REMOVED_QUEUE;
 use crate::monitor::{Metric, Snapshot};
-use crate::schema::admin::v1 as pb;
 
 /// A failure within the last minute suggests that its cause is not fixed yet.
 pub(super) fn is_still_failing(group: &pb::DeadGroup) -> bool {

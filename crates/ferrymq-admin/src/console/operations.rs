@@ -231,8 +231,6 @@ async fn confirm(visit: &Visit, preview: &Operation) -> Result<String> {
         return Err(Error::invalid("canary batches run on one member"));
     };
     if !canary.is_empty() {
-        // For a node of an older release, whose jobs take no last position.
-        request.filter.get_or_insert_default().until_ms = Some(preview.started_ms + 1);
         let job = visit
             .client()
             .start_job(job_request(request, canary)?)
@@ -386,13 +384,6 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
     );
     body += uniform::member_counts(&members, request.dry_run);
     body += causes::card(&visit, &operation);
-    // Only such a node cannot count causes.
-    if matches!(operation.causes(), Some(Err(error)) if error.is_of_older_release()) {
-        body += ui::notice(
-            Tone::Warn,
-            "The queue manager's node runs an older release. There, a move or an undo makes delayed and scheduled messages ready at once, at the end of the queue.",
-        );
-    }
     if let Some(next) = operation.confirmed.get() {
         body += ui::notice(
             Tone::Info,
@@ -414,8 +405,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
 fn summary(visit: &Visit, operation: &Operation, counts: &pb::MoveMessagesResponse) -> Html {
     let request = &operation.request;
     let filter = request.filter.clone().unwrap_or_default();
-    // With a cause text, the hash is only there for older nodes.
-    let group = filter.cause_hash.filter(|_| filter.cause_text.is_none());
+    let group = filter.cause_hash;
     let snapshot = visit.app.monitor.snapshot();
     let targets = counts.targets.iter().map(|target| {
         ui::tag(
@@ -487,10 +477,7 @@ fn summary(visit: &Visit, operation: &Operation, counts: &pb::MoveMessagesRespon
 
 fn still_failing(visit: &Visit, operation: &Operation) -> Html {
     let request = &operation.request;
-    let cause = request
-        .filter
-        .as_ref()
-        .and_then(|filter| filter.cause_hash.filter(|_| filter.cause_text.is_none()));
+    let cause = request.filter.as_ref().and_then(|filter| filter.cause_hash);
     let snapshot = visit.app.monitor.snapshot();
     let mut groups = operation
         .queue_managers()

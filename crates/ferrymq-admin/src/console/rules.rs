@@ -88,7 +88,6 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
     let request = pb::ListRuleHitsRequest {
         queue_manager: visit.qmgr().to_owned(),
     };
-    // A node of an older release does not count.
     let hits = call(visit.client().dlq().list_rule_hits(request))
         .await
         .ok();

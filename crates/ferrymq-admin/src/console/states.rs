@@ -145,12 +145,7 @@ pub(super) fn replacement(queued: &Queued) -> Html {
 pub(super) async fn counts(visit: &Visit, queue: &str) -> Html {
     let qmgr = visit.qmgr();
     let counts = match visit.client().state_counts(qmgr, queue).await {
-        Ok(Some(counts)) => counts,
-        Ok(None) => {
-            return ui::note(
-                "Counts by state are not available, because the node runs an older release.",
-            );
-        }
+        Ok(counts) => counts,
         Err(error) => {
             return ui::notice(
                 Tone::Warn,

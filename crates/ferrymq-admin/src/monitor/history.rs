@@ -3,7 +3,7 @@
 use std::collections::{HashMap, VecDeque};
 
 use super::Sample;
-use crate::schema::admin::v1 as pb;
+use ferrymq_proto::admin_v1 as pb;
 
 const WINDOW_MS: u64 = 3_600_000;
 /// Samples within one step become one point.

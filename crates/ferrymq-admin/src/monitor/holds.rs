@@ -58,7 +58,7 @@ pub(super) async fn find(
     let (Some(first), Some(last)) = (names.first(), names.last()) else {
         return Ok(Vec::new());
     };
-    // The names are sorted. An older node would refuse `WHERE(HOLD ...)`.
+    // The names are sorted.
     let common = first
         .chars()
         .zip(last.chars())

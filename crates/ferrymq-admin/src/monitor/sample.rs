@@ -6,6 +6,7 @@ use std::time::Instant;
 
 use ferrymq_deadletter::fits;
 use ferrymq_objects::SYSTEM_QUEUES_OF_APPLICATIONS;
+use ferrymq_proto::admin_v1 as pb;
 
 use super::holds::{self, Hold};
 use crate::client::{Client, call};
@@ -13,7 +14,6 @@ use crate::error::Result;
 use crate::listing::REMOVED_QUEUE;
 use crate::mqsc::Object;
 use crate::runtime::now_ms;
-use crate::schema::admin::v1 as pb;
 
 /// The default of QDEPTHHI.
 pub(crate) const HIGH_PERCENT: u64 = 80;
@@ -60,9 +60,8 @@ impl Sample {
             let request = pb::ListChannelErrorsRequest {
                 queue_manager: qmgr.to_owned(),
             };
-            // An older node does not report the times. Its errors are shown without them.
-            let errors = call(client.monitor().list_channel_errors(request)).await;
-            channel_errors = errors.unwrap_or_default().errors;
+            let listed = call(client.monitor().list_channel_errors(request)).await?;
+            channel_errors = listed.errors;
         }
         let holds = holds::find(client, qmgr, &status).await?;
         let subscriptions = subscriptions(client, qmgr, &status.queues).await;

@@ -33,7 +33,6 @@ const JMS_DOMAINS: [&str; 6] = [
 
 /// What a producer's message asks to be put.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Put {
     /// The descriptor with the properties. The context is left to the queue manager, as is `MsgId` if the message has no id.
     pub descriptor: MessageDescriptor,

@@ -26,7 +26,6 @@ const TEXT_MESSAGE: i8 = 5;
 
 /// The circumstances in which a message is sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Delivery<'a> {
     /// The queue manager that the consumer is connected to.
     pub queue_manager: &'a str,

@@ -92,12 +92,10 @@ pub(super) async fn next_move(connector: &Connector, link: &Link, handles: &Regi
             () = changed => continue,
         };
         let request = match answer {
-            Ok(Some(answer)) => {
+            Ok(answer) => {
                 sleep(Duration::from_millis(answer.pause_ms.into())).await;
                 answer.r#move
             }
-            // The node is too old.
-            Ok(None) => return std::future::pending().await,
             Err(_) => {
                 sleep(PAUSE_AFTER_ERROR).await;
                 None

@@ -32,7 +32,7 @@ pub(super) struct Origin {
     identity: HandshakeResponse,
     /// The latest report of a replicated queue manager.
     location: std::sync::Mutex<Option<Location>>,
-    /// Whether the node has said that the queue manager is stopping there, as for a move. It is then expected back.
+    /// Whether the node itself has ended the session, as for a move. The queue manager is then expected back.
     stop_was_announced: AtomicBool,
     /// Shared by all lost calls of the link, so that they need one connection and one backoff.
     resolver: Mutex<Resolver>,
@@ -81,11 +81,8 @@ impl Origin {
     }
 
     /// Notes why the link was lost.
-    pub(super) fn note_loss(&self, cause: ReasonCode) {
-        if matches!(
-            cause,
-            ReasonCode::Q_MGR_STOPPING | ReasonCode::STOPPING | ReasonCode::IN_DOUBT
-        ) {
+    pub(super) fn note_loss(&self, cause: &ClientError) {
+        if matches!(cause, ClientError::Refused(_)) {
             self.stop_was_announced.store(true, Ordering::Relaxed);
         }
     }
@@ -337,8 +334,8 @@ impl InDoubt {
             queue_manager_id: self.origin.identity.queue_manager_id.clone(),
             unit_of_work_id: Bytes::copy_from_slice(self.id.as_bytes()),
             age_ms: u64::try_from(self.age().as_millis()).unwrap_or(u64::MAX),
+            put: self.destination.as_deref().cloned(),
         };
-        let client = client.clone().with_lost_put(self.destination.as_deref());
         let answer = client.resolve_unit_of_work(request).await?;
         Ok(match answer.state() {
             UnitOfWorkState::Committed => Some(Outcome::Committed {

@@ -191,7 +191,7 @@ impl Link {
     }
 
     fn lose(&self, cause: &ClientError) -> Fault {
-        self.origin.note_loss(cause.reason());
+        self.origin.note_loss(cause);
         // A retired link ends in good order, after its units of work are released.
         if !self.gate.is_retired() {
             self.session.abort(cause);

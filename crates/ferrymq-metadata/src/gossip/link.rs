@@ -92,10 +92,8 @@ impl OpenLink {
                 self.receive(response.into_inner(), |it| it.frame).await;
                 Ok(())
             }
-            // The node is up, but runs a release without gossip or has enough links.
-            Err(status) if [Code::Unimplemented, Code::OutOfRange].contains(&status.code()) => {
-                Ok(())
-            }
+            // The node is up, but has enough links.
+            Err(status) if status.code() == Code::OutOfRange => Ok(()),
             Err(status) => {
                 peers.check_refusal(self.node, &status);
                 Err(with_cause(&status))

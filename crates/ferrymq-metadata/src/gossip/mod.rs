@@ -41,7 +41,6 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A published value.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Entry {
     /// The id of the node that published it.
     pub node: u64,

@@ -51,7 +51,6 @@ attributes! {
 
 /// The attributes that only a channel of `CHLTYPE(AMQP)` has. The default value has those of a new channel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct AmqpChannel<'a> {
     /// `PORT`: the channel serves the listener with this port. Default 5672.
     pub port: u32,

@@ -64,7 +64,6 @@ attributes! {
 
 /// The attributes of a client-connection channel that go into the CCDT. Blank values are empty.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ClientConnection<'a> {
     /// `CONNAME`.
     pub connection_name: &'a str,

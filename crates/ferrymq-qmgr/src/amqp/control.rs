@@ -48,9 +48,6 @@ impl Library {
         if named_channel(request).is_none() {
             return Ok(None);
         }
-        if request.property("ferrymq.xa").is_some() {
-            caller.check_xa().map_err(|error| error_of(&error))?;
-        }
         let unit_base = ids::seed().map_err(|why| error_of(&caller.error(why)))?;
         connection.add_property("ferrymq.unit-base", format!("{unit_base:032x}"));
         connection.add_property(

@@ -27,7 +27,7 @@ pub(super) fn active_replica(
 /// has set `advertise.amqp`, and every replica's address is known.
 pub(super) fn other_replicas(replication: &Replication, name: &QueueManagerName) -> Vec<Endpoint> {
     let config = replication.host().config();
-    let advertised = config.additions().advertise.amqp();
+    let advertised = config.advertise.amqp();
     let Some(status) = advertised.and_then(|_| replication.status(name)) else {
         return Vec::new();
     };

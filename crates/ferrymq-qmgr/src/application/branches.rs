@@ -3,9 +3,7 @@
 use ferrymq_engine::{
     BranchId, BranchStatus, ClientReply, ClientRequest, Failure, Reply, Request, Xid,
 };
-use ferrymq_objects::Command;
 use ferrymq_proto::status::CallError;
-use ferrymq_types::ReasonCode;
 
 use super::Caller;
 use crate::engine_thread::handle::{Connection, unexpected};
@@ -42,15 +40,5 @@ impl Caller {
             .into_iter()
             .map(|branch| branch.id.xid)
             .collect())
-    }
-
-    /// Fails while an older release may take over the queue manager, because that would deliver prepared messages.
-    pub(crate) fn check_xa(&self) -> Result<(), CallError> {
-        let definitions = self.replication.host().metadata().definitions();
-        if definitions.command_version >= Command::VERSION_OF_STORE_REVISION_1 {
-            return Ok(());
-        }
-        let text = "XA needs a confirmed upgrade; see `ferrymq cluster upgrade`";
-        Err(self.error(Failure::from(ReasonCode::NODES_TOO_OLD).explained(text)))
     }
 }

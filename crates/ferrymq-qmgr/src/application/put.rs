@@ -84,8 +84,6 @@ impl Caller {
         let (mut boxed, asker) = (call.put, &self.client.asker);
         let put = &mut *boxed;
         topics.extend(self.may_put(&put.object, put.context)?);
-        // An older member would deliver their property to the subscribers.
-        topics.retain(|_| self.queue_manager().homes().view().is_some());
         let (descriptor, named) = (&mut put.descriptor, queue_of(&put.object));
         self.check_length(
             put.body

@@ -30,7 +30,6 @@ const DETAIL_BYTES_MAX: usize = 32 * 1024;
 
 /// How a call reached the node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Interface {
     /// A gRPC listener.
     Grpc,

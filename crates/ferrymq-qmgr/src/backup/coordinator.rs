@@ -11,19 +11,19 @@ use std::time::Duration;
 
 use ferrymq_metadata::Member;
 use ferrymq_objects::QueueManager;
+use ferrymq_proto::admin_v1::uniform_member_client::UniformMemberClient;
+use ferrymq_proto::admin_v1::{
+    BackupPart, BackupStep, CreateClusterBackupResponse, JoinBackupRequest, JoinBackupResponse,
+};
 use ferrymq_types::QueueManagerName;
 use futures::future::join_all;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Code, Extensions, Status, Streaming};
+use tonic::{Extensions, Status, Streaming};
 
 use super::participant::{PAUSE_MAX, Participant};
 use crate::replication::Replication;
-use crate::schema::admin::v1::uniform_member_client::UniformMemberClient;
-use crate::schema::admin::v1::{
-    BackupPart, BackupStep, CreateClusterBackupResponse, JoinBackupRequest, JoinBackupResponse,
-};
 
 /// A node that has not joined by then counts as down.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -46,27 +46,24 @@ struct Node {
 
 impl Node {
     /// `None` if the node is down.
-    async fn join(replication: &Arc<Replication>, member: Member) -> Result<Option<Self>, String> {
+    async fn join(replication: &Arc<Replication>, member: Member) -> Option<Self> {
         let link = if member.id == replication.host().config().node_id() {
             Link::Here(Box::new(Participant::new(replication.clone())))
         } else {
             match timeout(JOIN_TIMEOUT, Box::pin(connect(replication, member.id))).await {
                 Ok(Ok(link)) => link,
-                Ok(Err(status)) if status.code() == Code::Unimplemented => {
-                    return Err(format!("node {} runs an older release", member.name));
-                }
-                Ok(Err(_)) | Err(_) => return Ok(None),
+                Ok(Err(_)) | Err(_) => return None,
             }
         };
         let part = BackupPart {
             node: member.name,
             ..BackupPart::default()
         };
-        Ok(Some(Self {
+        Some(Self {
             id: member.id,
             link,
             part,
-        }))
+        })
     }
 
     async fn run(&mut self, request: JoinBackupRequest) -> Result<JoinBackupResponse, String> {
@@ -103,16 +100,12 @@ async fn connect(replication: &Replication, node: u64) -> Result<Link, Status> {
     Ok(Link::There(steps, Box::new(results.into_inner())))
 }
 
-async fn reachable_nodes(replication: &Arc<Replication>) -> Result<Vec<Node>, String> {
+async fn reachable_nodes(replication: &Arc<Replication>) -> Vec<Node> {
     let mut joins = Vec::new();
     for member in replication.host().metadata().nodes() {
         joins.push(Node::join(replication, member));
     }
-    join_all(joins)
-        .await
-        .into_iter()
-        .filter_map(Result::transpose)
-        .collect()
+    join_all(joins).await.into_iter().flatten().collect()
 }
 
 /// Backs up every queue manager of the cluster once. Each reachable node writes a part, under its name in `directory`.
@@ -126,7 +119,7 @@ pub(crate) async fn back_up_cluster(
         .current()
         .await
         .map_err(|error| error.to_string())?;
-    let mut nodes = reachable_nodes(replication).await?;
+    let mut nodes = reachable_nodes(replication).await;
     for Node { part, .. } in &mut nodes {
         part.directory = directory.join(file_name(&part.node)).display().to_string();
     }
@@ -159,7 +152,7 @@ pub(super) async fn back_up_here(
     directory: &Path,
     names: &BTreeSet<QueueManagerName>,
 ) -> Result<(), String> {
-    let mut nodes = reachable_nodes(replication).await?;
+    let mut nodes = reachable_nodes(replication).await;
     let own = nodes
         .iter_mut()
         .find(|node| matches!(node.link, Link::Here(_)));

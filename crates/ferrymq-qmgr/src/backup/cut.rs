@@ -17,7 +17,6 @@ pub(super) const NAME: &str = "cut.json";
 
 /// One moment at which several queue managers were copied, with each message between them in exactly one place.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Cut {
     /// In milliseconds since 1970. It is the same in all parts of a cluster backup.
     pub taken_ms: u64,

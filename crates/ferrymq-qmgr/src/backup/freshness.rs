@@ -21,7 +21,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// How current a replica, or the definitions, were when they were backed up.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Freshness {
     /// The replica's queue manager; `None` for the definitions.
     pub qmgr: Option<String>,

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use ferrymq_engine::{Reply, Request};
 use ferrymq_objects::HomeTable;
+use ferrymq_proto::admin_v1::{BackupPosition, BackupStep, JoinBackupRequest, JoinBackupResponse};
 use ferrymq_store::StoreError;
 use ferrymq_types::{ClusterName, QueueManagerName, ReceiverRow};
 use futures::StreamExt as _;
@@ -23,7 +24,6 @@ use super::{Cut, Freshness, blocking};
 use crate::engine_thread::handle::{PinCopy, QueueManagerHandle, WriteCopy};
 use crate::queue_managers::LocalQueueManager;
 use crate::replication::{Replication, copies};
-use crate::schema::admin::v1::{BackupPosition, BackupStep, JoinBackupRequest, JoinBackupResponse};
 
 /// Channels resume by themselves after this time, in case the coordinator hangs.
 pub(super) const PAUSE_MAX: Duration = Duration::from_secs(10);

@@ -96,7 +96,7 @@ impl Locator {
             .boxed()
             .await?;
         let answer = timeout(CONNECT_TIMEOUT, self.locate(&connection, 0, 0)).await;
-        // An older node has no such service. Any other failure repeats itself in the next call, which explains it.
+        // A failure repeats itself in the next call, which explains it.
         let Ok(location) = answer.map_err(|_| DialError::unreachable("no answer"))? else {
             return Ok(connection);
         };

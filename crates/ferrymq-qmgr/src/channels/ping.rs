@@ -6,6 +6,8 @@ use bytes::Bytes;
 use ferrymq_channel::{Address, Close, CloseReason, SenderConfig, predict_sequence_error};
 use ferrymq_engine::{Reply, Request, sender_row_at_start};
 use ferrymq_objects::{QueueManager, SenderChannel};
+use ferrymq_proto::channel_v1 as pb;
+use ferrymq_proto::channel_v1::channel_client::ChannelClient;
 use ferrymq_types::{ChannelName, ReasonCode, ReceiverRow, SenderRow, mqrccf};
 
 use crate::channels::Dialer;
@@ -13,8 +15,6 @@ use crate::channels::locator::{Destination, Locator};
 use crate::channels::sender_task::CONNECT_TIMEOUT;
 use crate::channels::wire;
 use crate::engine_thread::handle::{QueueManagerHandle, unexpected};
-use crate::schema::channel::v1 as pb;
-use crate::schema::channel::v1::channel_client::ChannelClient;
 use crate::text::with_causes;
 
 /// Most bytes of test data that are sent back.

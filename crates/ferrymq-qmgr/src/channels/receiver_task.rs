@@ -11,6 +11,7 @@ use ferrymq_channel::{
 };
 use ferrymq_engine::{Failure, Request};
 use ferrymq_objects::{QueueManager, ReceiverChannel};
+use ferrymq_proto::channel_v1 as pb;
 use ferrymq_types::Timestamp;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
@@ -28,7 +29,6 @@ use crate::channels::{
     ChannelInitiator, ConnectionStatus, Shown, Status as _, events, report, wire_details,
 };
 use crate::engine_thread::handle::{Asked, Connection, stopping};
-use crate::schema::channel::v1 as pb;
 
 /// Frames that are handed in together at most.
 const GATHER_MAX: usize = 256;

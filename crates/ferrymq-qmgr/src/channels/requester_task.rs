@@ -8,6 +8,8 @@ use ferrymq_channel::{
     SenderFrame,
 };
 use ferrymq_objects::ReceiverChannel;
+use ferrymq_proto::channel_v1 as pb;
+use ferrymq_proto::channel_v1::channel_client::ChannelClient;
 use ferrymq_types::QueueManagerName;
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt as _};
@@ -22,8 +24,6 @@ use crate::channels::{
     Assembler, ChannelInitiator, FRAME_BYTES_MAX, Shown, Status as _, report, wire,
 };
 use crate::clock::Clock;
-use crate::schema::channel::v1 as pb;
-use crate::schema::channel::v1::channel_client::ChannelClient;
 use crate::text::with_causes;
 
 /// How long a partner may take to answer a call: it opens its transmission queue first, and may have to end an older conversation.

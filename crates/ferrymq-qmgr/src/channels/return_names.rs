@@ -11,6 +11,7 @@ use std::iter::successors;
 
 use bytes::{Bytes, BytesMut};
 use ferrymq_channel::SenderFrame;
+use ferrymq_proto::channel_v1 as pb;
 use ferrymq_types::{
     ChannelName, DeadLetterHeader, Message, MessageDescriptor, QueueManagerId, QueueManagerName,
     QueueName,
@@ -18,7 +19,6 @@ use ferrymq_types::{
 
 use super::directory::{Directory, Meaning};
 use super::partner_name::{CurrentDirectory, warn_of_namesake};
-use crate::schema::channel::v1 as pb;
 
 /// Names that are stated for one message, and names that one conversation warns about.
 const NAMES_MAX: usize = 64;

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use ferrymq_channel::{Close, CloseReason};
 use ferrymq_types::{ChannelName, QueueManagerId};
 
-/// Metadata key of `Channel.Run` with the sender's epoch. Older nodes neither send nor read it.
+/// Metadata key of `Channel.Run` with the sender's epoch.
 pub(crate) const EPOCH_KEY: &str = "ferrymq-epoch";
 
 /// The epoch of each sender that is bound to this node.

@@ -11,6 +11,8 @@ use ferrymq_channel::{
     SenderFrame, SenderInput, SenderMca, SenderTimer,
 };
 use ferrymq_objects::ChannelBase;
+use ferrymq_proto::channel_v1 as pb;
+use ferrymq_proto::channel_v1::channel_client::ChannelClient;
 use ferrymq_tls::ServerRule;
 use ferrymq_transport::{ConnectError, Target};
 use ferrymq_types::{ChannelName, Timestamp};
@@ -36,8 +38,6 @@ use crate::channels::{
 use crate::connections::Connections;
 use crate::engine_thread::handle::{Asked, Connection, QueueManagerHandle, stopping};
 use crate::host::Host;
-use crate::schema::channel::v1 as pb;
-use crate::schema::channel::v1::channel_client::ChannelClient;
 use crate::text::with_causes;
 
 /// How long connecting and the TLS handshake may take.

@@ -4,12 +4,12 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use ferrymq_channel::{Bind, FastCount, SenderFrame};
+use ferrymq_proto::channel_v1 as pb;
 use ferrymq_types::Timestamp;
 use tokio::sync::mpsc;
 
 use crate::channels::compression::apart;
 use crate::channels::{Packing, return_names, sender_to_wire, wire};
-use crate::schema::channel::v1 as pb;
 
 /// Frames that wait for room, in order.
 #[derive(Debug, Default)]

@@ -10,6 +10,7 @@ use ferrymq_channel::{
     FastMessage, MessageRefused, ReceiverFrame, SenderFrame, Withdraw,
 };
 use ferrymq_objects::MessageCompression;
+use ferrymq_proto::channel_v1 as pb;
 use ferrymq_proto::{convert, v1};
 use ferrymq_types::{
     ChannelName, Message, MessageDescriptor, QueueManagerId, QueueManagerName, ReasonCode,
@@ -20,7 +21,6 @@ use futures::StreamExt as _;
 use crate::channels::compression::{Packing, UnfoldError, apart};
 use crate::channels::queue_names::{destination, full_name, mq_name, with_reply_to};
 use crate::channels::{failure_history, internal_properties};
-use crate::schema::channel::v1 as pb;
 use crate::text::with_causes;
 
 /// Data bytes of one frame.

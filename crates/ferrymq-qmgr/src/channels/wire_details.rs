@@ -3,7 +3,7 @@
 use ferrymq_channel::{BatchRefusal, ReceiverDetails, RefusalCause};
 use ferrymq_types::ReasonCode;
 
-use crate::schema::channel::v1 as pb;
+use ferrymq_proto::channel_v1 as pb;
 
 pub(super) fn to_wire(details: ReceiverDetails) -> pb::ReceiverDetails {
     pb::ReceiverDetails {

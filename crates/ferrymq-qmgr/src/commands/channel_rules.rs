@@ -19,7 +19,6 @@ impl Executor<'_> {
         let Some(action) = statement.action() else {
             return Answer::failed(ReasonCode::UNEXPECTED_ERROR, self.name().as_str());
         };
-        // Under a leader of release 0.2.0, only this node checks.
         let _turn = self.server.security().rule_changes().await;
         let preconditions = Preconditions::new(
             &self.definitions(),

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use ferrymq_engine::Closing;
 use ferrymq_mqsc::Answer;
 use ferrymq_objects::{Action, AttributeValue, Definitions, ObjectClass, Queue, QueueManager};
+use ferrymq_proto::admin_v1::ChangeStep;
 use ferrymq_types::{ChannelName, QueueName, ReasonCode};
 
 use super::attempts::Attempt;
@@ -15,7 +16,6 @@ use super::{Executor, made, outcome};
 use crate::concurrency::run_together;
 use crate::queue_managers::Closable;
 use crate::queue_managers::closed_objects::{self, Closed, Holder};
-use crate::schema::admin::v1::ChangeStep;
 
 /// An object that is closed here and on the other members that have it.
 pub(super) type ClosedObject = (Closable, Others);

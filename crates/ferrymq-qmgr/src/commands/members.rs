@@ -2,13 +2,14 @@
 //! empty or a channel is in use.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use ferrymq_engine::{Closing, Reply, Request};
 use ferrymq_mqsc::Answer;
 use ferrymq_objects::{Action, DefinitionKey, Definitions, ObjectClass, OperatorMessage};
+use ferrymq_proto::admin_v1::uniform_member_client::UniformMemberClient;
+use ferrymq_proto::admin_v1::{AwaitDefinitionsRequest, ChangeStep, PrepareChangeRequest};
 use ferrymq_types::{ChannelName, QueueManagerName, QueueName, ReasonCode, mqrccf};
 use futures::StreamExt as _;
 use tokio::time::timeout;
@@ -20,8 +21,6 @@ use crate::channels::SYNC_QUEUE;
 use crate::host::Host;
 use crate::queue_managers::closed_objects::{self, Closed, Holder};
 use crate::queue_managers::{Closable, LocalQueueManager};
-use crate::schema::admin::v1::uniform_member_client::UniformMemberClient;
-use crate::schema::admin::v1::{AwaitDefinitionsRequest, ChangeStep, PrepareChangeRequest};
 
 /// How long a member has for a step, a failover included.
 const STEP_TIMEOUT: Duration = Duration::from_secs(15);
@@ -42,11 +41,7 @@ pub(crate) async fn run_step(
     let local = local.ok_or(ReasonCode::Q_MGR_NOT_AVAILABLE)?;
     let queue = || QueueName::new(&request.object).map_err(|_| ReasonCode::UNKNOWN_OBJECT_NAME);
     let channel = || ChannelName::new(&request.object).map_err(|_| mqrccf::CHANNEL_NOT_FOUND);
-    let holder = match request.holder {
-        // A node of release 0.2.0 sends none. Each of its queues needs its own timer.
-        0 => BuildHasherDefault::<DefaultHasher>::new().hash_one(&request.object),
-        holder => holder,
-    };
+    let holder = request.holder;
     // Otherwise it could close an earlier queue of that name, or reopen one under its old definition.
     if !server.queue_managers().wait_served(request.index).await {
         return Err(ReasonCode::Q_MGR_NOT_AVAILABLE);
@@ -54,13 +49,6 @@ pub(crate) async fn run_step(
     let closed = server.queue_managers().closed_objects();
     let closing = match request.step() {
         ChangeStep::Unspecified => return Err(ReasonCode::UNEXPECTED_ERROR),
-        // A node of release 0.2.0 would delete the sender without closing it.
-        ChangeStep::CheckUnused
-            if request.holder == 0
-                && Closable::sender(&local.handle.objects(), &request.object).is_some() =>
-        {
-            return Err(ReasonCode::NODES_TOO_OLD);
-        }
         ChangeStep::CheckUnused | ChangeStep::CheckSender => {
             return check_unused(&local, &request.object).await;
         }
@@ -181,16 +169,6 @@ pub(super) fn cannot_be_closed(name: &QueueManagerName, channel: &str) -> Answer
     Answer::message(&message, ReasonCode::RESOURCE_PROBLEM)
 }
 
-fn too_old_to_close(name: &QueueManagerName, channel: &str) -> Answer {
-    let message = OperatorMessage {
-        id: "FMQ8315E",
-        text: format!(
-            "Channel {channel} could start while it is deleted, because member {name} runs an older release. Upgrade its node and repeat the command."
-        ),
-    };
-    Answer::message(&message, ReasonCode::NODES_TOO_OLD)
-}
-
 fn refusal_of_step(
     name: &QueueManagerName,
     object: &str,
@@ -200,8 +178,6 @@ fn refusal_of_step(
     let is_for_sender = matches!(step, ChangeStep::CloseSender | ChangeStep::CheckSender);
     match reason {
         ReasonCode::RESOURCE_PROBLEM if is_for_sender => cannot_be_closed(name, object),
-        // Release 0.2.0 does not know these steps.
-        ReasonCode::UNEXPECTED_ERROR if is_for_sender => too_old_to_close(name, object),
         _ => refusal_by(name, object, reason),
     }
 }
@@ -427,26 +403,5 @@ impl Executor<'_> {
         timeout(ARRIVAL_TIMEOUT, Box::pin(all))
             .await
             .unwrap_or_default();
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Release 0.2.0 knows the steps up to 6, and answers others with 2195.
-    fn refusal_of_older_member(step: ChangeStep) -> Option<Answer> {
-        let name = QueueManagerName::new("QM2").unwrap();
-        (i32::from(step) > 6).then(|| refusal_of_step(&name, "C", step, ReasonCode::new(2195)))
-    }
-
-    #[test]
-    fn regression_an_older_member_refuses_the_check_of_a_sender_as_it_does_the_closing() {
-        for step in [deletion_check(true), ChangeStep::CloseSender] {
-            let refusal = refusal_of_older_member(step).unwrap();
-            assert_eq!(refusal.reason, ReasonCode::NODES_TOO_OLD);
-            assert!(refusal.lines[0].starts_with("FMQ8315E"), "{refusal:?}");
-        }
-        assert!(refusal_of_older_member(deletion_check(false)).is_none());
     }
 }

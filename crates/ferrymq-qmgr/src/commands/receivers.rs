@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ferrymq_objects::{CONNECTION_NAME_LENGTH_MAX, Command};
+use ferrymq_objects::CONNECTION_NAME_LENGTH_MAX;
 use ferrymq_types::{QueueManagerName, ReasonCode};
 use tracing::warn;
 
@@ -69,7 +69,6 @@ pub(super) async fn update(
     let member = definitions.queue_managers.get(name);
     if let Some(member) = member.filter(|it| it.uniform_receiver().is_none())
         && let Some(cluster) = member.attributes.uniform_cluster()
-        && definitions.command_version >= Command::VERSION_OF_HOMES
         && host
             .metadata()
             .placements()

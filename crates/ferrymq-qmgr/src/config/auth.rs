@@ -27,7 +27,6 @@ pub struct AuthConfig {
 /// `[auth.jwt]`. Relative paths are resolved against the configuration file. A claim name that starts with `/` is a JSON pointer.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct JwtConfig {
     /// The required value of `iss`.
     pub issuer: String,

@@ -34,7 +34,7 @@ pub(super) fn check(config: &NodeConfig) -> Result<(), String> {
 }
 
 fn check_prefix(config: &NodeConfig) -> Result<(), String> {
-    let prefix = &config.additions().https_prefix;
+    let prefix = &config.listen.https_prefix;
     let mut segments = prefix.strip_suffix('/').unwrap_or(prefix).split('/');
     let is_segment = |segment: &str| {
         let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);

@@ -7,13 +7,11 @@ use ferrymq_transport::{
 };
 use serde::Deserialize;
 
-use super::additions::Additions;
 use super::{ByteSize, Interval};
 
 /// `[limits]`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct LimitsSection {
     /// Open connections from one IP address, on each listener except `listen.peer`. Default 5000.
     pub connections_per_address: usize,
@@ -21,8 +19,6 @@ pub struct LimitsSection {
     pub handshake_timeout: Interval,
     /// Memory for the partly received requests of one connection; a request beyond it fails with 2071. Default `256MiB`.
     pub connection_memory: ByteSize,
-    #[serde(skip)]
-    pub(super) additions: Additions,
     /// The node's memory, at least `256MiB`. Caches are sized from it, and puts fail with 2071 at 70%. The limit of its container or
     /// service applies if that is lower. Default: that limit, or the machine's memory.
     pub memory: Option<ByteSize>,
@@ -34,7 +30,6 @@ impl Default for LimitsSection {
             connections_per_address: CONNECTIONS_PER_ADDRESS_MAX,
             handshake_timeout: Interval(HANDSHAKE_DEADLINE),
             connection_memory: ByteSize(REQUEST_MEMORY_BYTES_MAX as u64),
-            additions: Additions::default(),
             memory: None,
         }
     }

@@ -6,53 +6,42 @@ use std::path::PathBuf;
 use serde::Deserialize;
 
 /// `[listen]`.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub(super) struct ListenSection {
-    /// Clients and channels. Default `127.0.0.1:1414`.
-    mq: SocketAddr,
-    /// JMS and other [AMQP 1.0 applications](../jms.md), with the certificate of `[tls]`; without `[tls]`, plain text on loopback. Not
-    /// opened unless it is given.
-    amqp: Option<SocketAddr>,
-    /// A Unix socket for applications on this machine, with mode 0660. Default: none.
-    bindings: Option<PathBuf>,
-    /// Other nodes, always over mutual TLS. Default `127.0.0.1:9414`. A standalone node does not open it.
-    peer: SocketAddr,
-    /// Monitoring: `/metrics`, `/livez`, `/startupz` and `/readyz` over HTTP. Off loopback, `/metrics` needs TLS and a client
-    /// certificate. Not opened unless it is given.
-    metrics: Option<SocketAddr>,
-    /// The console and the REST API, with the certificate of `[tls]`; without `[tls]`, plain HTTP on loopback. Not opened unless it is given.
-    https: Option<SocketAddr>,
-    /// Host names or IP addresses of the console besides those in the node's certificates, such as a proxy's.
-    https_hosts: Vec<String>,
-    /// The path under which a [proxy](../console.md#behind-a-proxy) serves the console and the REST API, such as `/mq`. Default: none.
-    https_prefix: String,
-}
-
-/// The keys of `[listen]`, except for `amqp` and `https_prefix`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct ListenConfig {
-    /// Clients and channels.
+    /// Clients and channels. Default `127.0.0.1:1414`.
     pub mq: SocketAddr,
-    /// A Unix socket for applications on this machine.
+    /// JMS and other [AMQP 1.0 applications](../jms.md), with the certificate of `[tls]`; without `[tls]`, plain text on loopback. Not
+    /// opened unless it is given.
+    pub(crate) amqp: Option<AmqpAddress>,
+    /// A Unix socket for applications on this machine, with mode 0660. Default: none.
     pub bindings: Option<PathBuf>,
-    /// Other nodes.
+    /// Other nodes, always over mutual TLS. Default `127.0.0.1:9414`. A standalone node does not open it.
     pub peer: SocketAddr,
-    /// Metrics and health probes.
+    /// Monitoring: `/metrics`, `/livez`, `/startupz` and `/readyz` over HTTP. Off loopback, `/metrics` needs TLS and a client
+    /// certificate. Not opened unless it is given.
     pub metrics: Option<SocketAddr>,
-    /// The console and the REST API.
+    /// The console and the REST API, with the certificate of `[tls]`; without `[tls]`, plain HTTP on loopback. Not opened unless it is given.
     pub https: Option<SocketAddr>,
-    /// Further host names of the console.
+    /// Host names or IP addresses of the console besides those in the node's certificates, such as a proxy's.
     pub https_hosts: Vec<String>,
+    /// The path under which a [proxy](../console.md#behind-a-proxy) serves the console and the REST API, such as `/mq`. Default: none.
+    pub https_prefix: String,
 }
 
 /// Where the AMQP listener binds.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Deserialize)]
+#[serde(from = "SocketAddr")]
 pub(crate) enum AmqpAddress {
     Exactly(SocketAddr),
     /// For development: a free port is taken if this one is in use.
     Preferably(SocketAddr),
+}
+
+impl From<SocketAddr> for AmqpAddress {
+    fn from(address: SocketAddr) -> Self {
+        Self::Exactly(address)
+    }
 }
 
 impl AmqpAddress {
@@ -63,21 +52,7 @@ impl AmqpAddress {
     }
 }
 
-impl ListenSection {
-    pub(super) fn split(self) -> (ListenConfig, Option<SocketAddr>, String) {
-        let released = ListenConfig {
-            mq: self.mq,
-            bindings: self.bindings,
-            peer: self.peer,
-            metrics: self.metrics,
-            https: self.https,
-            https_hosts: self.https_hosts,
-        };
-        (released, self.amqp, self.https_prefix)
-    }
-}
-
-impl Default for ListenSection {
+impl Default for ListenConfig {
     fn default() -> Self {
         Self {
             mq: SocketAddr::from(([127, 0, 0, 1], 1414)),
@@ -89,11 +64,5 @@ impl Default for ListenSection {
             https_hosts: Vec::new(),
             https_prefix: String::new(),
         }
-    }
-}
-
-impl Default for ListenConfig {
-    fn default() -> Self {
-        ListenSection::default().split().0
     }
 }

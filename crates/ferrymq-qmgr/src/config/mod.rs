@@ -2,7 +2,6 @@
 //!
 //! Objects are no configuration: they are MQSC, and replicated.
 
-mod additions;
 mod advertise;
 mod auth;
 mod cluster;
@@ -21,6 +20,7 @@ use std::path::{Path, PathBuf};
 
 use ferrymq_conversion::text_file::{self, Syntax};
 
+pub(crate) use advertise::AdvertiseSection;
 pub use auth::{AuthConfig, JwtConfig};
 pub use cluster::{ClusterConfig, PeerConfig};
 pub use limits::LimitsSection;
@@ -30,6 +30,7 @@ pub use node::{
     AutoconfigSection, LogConfig, LogFormat, MetricsSection, NodeConfig, NodeSection,
     SessionsSection, StorageConfig,
 };
+pub(crate) use placement::PlacementSection;
 pub use replication::ReplicationSection;
 pub use tls::{LabelConfig, TlsConfig};
 pub use toml_errors::explain_toml_error;

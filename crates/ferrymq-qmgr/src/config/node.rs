@@ -8,9 +8,8 @@ use ferrymq_journal::SEGMENTS_MAX;
 use ferrymq_types::QueueManagerName;
 use serde::Deserialize;
 
-use super::additions::Additions;
 use super::advertise::AdvertiseSection;
-use super::listen::{AmqpAddress, ListenConfig, ListenSection};
+use super::listen::{AmqpAddress, ListenConfig};
 use super::placement::PlacementSection;
 use super::{
     AuthConfig, ByteSize, ClusterConfig, ConfigError, Interval, LimitsSection, ReplicationSection,
@@ -44,6 +43,9 @@ pub struct NodeConfig {
     pub metrics: MetricsSection,
     /// `[replication]`.
     pub replication: ReplicationSection,
+    pub(crate) trust: Vec<TrustEntry>,
+    pub(crate) advertise: AdvertiseSection,
+    pub(crate) placement: PlacementSection,
 }
 
 /// `[metrics]`: what monitoring is told.
@@ -93,7 +95,7 @@ struct NodeFile {
     include: Option<PathBuf>,
     node: NodeSection,
     #[serde(default)]
-    listen: ListenSection,
+    listen: ListenConfig,
     /// For clients outside the cluster's network. The node's certificate must have these hosts.
     #[serde(default)]
     advertise: AdvertiseSection,
@@ -247,10 +249,9 @@ impl NodeConfig {
                 parse::<ClusterFile>(&include, &read(&include)?)?.cluster
             }
         };
-        let (listen, amqp, https_prefix) = file.listen.split();
         let mut config = Self {
             node: file.node,
-            listen,
+            listen: file.listen,
             tls: file.tls,
             auth: file.auth,
             cluster,
@@ -261,15 +262,13 @@ impl NodeConfig {
             autoconfig: file.autoconfig,
             metrics: file.metrics,
             replication: file.replication,
-        };
-        config.limits.additions = Additions {
             trust: file.trust,
             advertise: file.advertise,
             placement: file.placement,
-            amqp: amqp.map(AmqpAddress::Exactly),
-            https_prefix,
         };
-        config.limits.additions.resolve_paths(base);
+        for entry in &mut config.trust {
+            entry.ca = base.join(&entry.ca);
+        }
         let scripts = config.autoconfig.mqsc.iter_mut();
         for script in scripts.chain(&mut config.autoconfig.first_start) {
             *script = base.join(&*script);
@@ -333,24 +332,26 @@ impl NodeConfig {
         if self.cluster.peers.len() > 1 && self.tls.is_none() {
             return Err("[tls] is missing: cluster nodes require mutual TLS".into());
         }
-        if self.tls.is_none() && !self.listen.mq.ip().is_loopback() {
-            return Err(format!(
-                "listen.mq is {}, which is not a loopback address, and [tls] is missing; add \
-                 [tls] or listen on loopback",
-                self.listen.mq
-            ));
+        for (key, address) in [
+            ("mq", Some(self.listen.mq)),
+            ("metrics", self.listen.metrics),
+            ("amqp", self.listen.amqp.map(AmqpAddress::get)),
+        ] {
+            if let Some(address) = address.filter(|it| self.tls.is_none() && !it.ip().is_loopback())
+            {
+                return Err(format!(
+                    "listen.{key} is {address}, which is not a loopback address, and [tls] is missing; add [tls] or listen on loopback"
+                ));
+            }
+        }
+        if !self.trust.is_empty() && self.tls.is_none() {
+            return Err("[[trust]] needs [tls]; add [tls] or remove the entries".into());
         }
         super::https::check(self)?;
-        if let Some(address) = self.listen.metrics.filter(|a| !a.ip().is_loopback())
-            && self.tls.is_none()
-        {
-            return Err(format!(
-                "listen.metrics is {address}, which is not a loopback address, and [tls] is \
-                 missing; add [tls] or listen on loopback"
-            ));
-        }
         self.auth.validate()?;
-        self.additions().validate(self)?;
+        self.advertise.validate()?;
+        self.placement.validate()?;
+        self.trust.iter().try_for_each(TrustEntry::validate)?;
         for pattern in &self.metrics.peers {
             ferrymq_authority::PeerPattern::parse(pattern)
                 .map_err(|error| format!("metrics.peers: {pattern:?}: {error}"))?;

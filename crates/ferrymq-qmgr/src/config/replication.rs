@@ -10,7 +10,6 @@ use super::Interval;
 /// `[replication]`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct ReplicationSection {
     /// The initial `REPLICAS` of the queue managers in `node.qmgrs`. The first node listed creates them. Default: none.
     pub nodes: Vec<String>,

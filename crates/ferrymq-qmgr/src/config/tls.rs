@@ -35,7 +35,6 @@ pub struct TlsConfig {
 /// `[tls.labels.NAME]`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct LabelConfig {
     /// Certificate chain.
     pub cert: PathBuf,

@@ -38,7 +38,7 @@ pub(crate) fn load(
 /// The options of `[tls]`, with the entries of `[[trust]]`.
 pub(crate) fn options(config: &NodeConfig, tls: &TlsConfig) -> TlsOptions {
     let mut options = tls.options();
-    let trust = config.additions().trust.iter();
+    let trust = config.trust.iter();
     options.scoped_authorities = trust.map(TrustEntry::to_scoped_file).collect();
     options
 }
@@ -53,7 +53,7 @@ pub(crate) fn check(config: &NodeConfig, joined: Option<&Joined>) -> Result<Vec<
     if config.auth.admin_peers.is_empty() {
         texts.push("auth.admin_peers is empty, so it makes no certificate an administrator; add the subject of an administrator's certificate".to_owned());
     }
-    for (key, target) in config.additions().advertise.targets() {
+    for (key, target) in config.advertise.targets() {
         if !is_for_host(&identity, &target.host) {
             texts.push(format!(
                 "{key}: no certificate of this node is for {}, so clients refuse it there; add the host to the certificate",

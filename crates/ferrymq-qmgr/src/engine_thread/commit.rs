@@ -87,7 +87,7 @@ impl Commit {
     }
 
     /// Raises the store's format, and then lets the engine write the fields of command version `version`. After a failure, as on a
-    /// full disk, the engine writes the older form until a later call succeeds.
+    /// full disk, a later call tries again.
     pub(super) fn enable_fields(&self, version: u32, engine: &mut Engine) {
         let revision = revision_of(version);
         let raised = match self {

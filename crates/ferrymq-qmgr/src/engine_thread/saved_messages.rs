@@ -72,17 +72,12 @@ fn write(
     }
     // The number of messages with each body, and its number in the file once it is written.
     let mut bodies = BTreeMap::<Source, (u64, Option<u64>)>::new();
-    let format = Format::of(engine.command_version());
-    if format == Format::SharedBodies {
-        for source in engine
-            .kept_over_restart()
-            .filter_map(|item| Source::of(&item, spill))
-        {
-            bodies.entry(source).or_default().0 += 1;
-        }
+    let kept = engine.kept_over_restart();
+    for source in kept.filter_map(|item| Source::of(&item, spill)) {
+        bodies.entry(source).or_default().0 += 1;
     }
     small_file::write_with(&directory.join(FILE), |file| {
-        file.write_all(format.signature())?;
+        file.write_all(Format::SharedBodies.signature())?;
         for (index, item) in (0..).zip(items) {
             let shared = Source::of(&item, spill).and_then(|source| bodies.get_mut(&source));
             let message = match item.message {
@@ -103,7 +98,7 @@ fn write(
                 row,
                 body,
             };
-            file.write_all(&format.encode(&record, position))?;
+            file.write_all(&Format::encode(&record, position))?;
         }
         Ok(())
     })

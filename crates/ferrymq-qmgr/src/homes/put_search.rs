@@ -8,9 +8,10 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use ferrymq_engine::{ClientRequest, Failure, Reply, Request};
+use ferrymq_proto::member_v1::{FindPut, PutReport};
 use ferrymq_types::{QueueManagerName, ReasonCode, UnitOfWorkId, UnitOfWorkOutcome};
 
-use super::Homes;
+use super::{Answer, Homes};
 use crate::engine_thread::handle::{QueueManagerHandle, stopping, unexpected};
 use crate::replication::MemberCall;
 
@@ -43,24 +44,6 @@ impl Drop for Turn {
     }
 }
 
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct FindPut {
-    /// As the engine knows them.
-    #[prost(bytes = "vec", repeated, tag = "1")]
-    tokens: Vec<Vec<u8>>,
-    #[prost(bool, tag = "2")]
-    fences: bool,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct PutReport {
-    #[prost(bool, tag = "1")]
-    is_stored: bool,
-    /// The index of the first token that had no outcome.
-    #[prost(uint32, optional, tag = "2")]
-    unused: Option<u32>,
-}
-
 /// What a member knows of a put.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum PutState {
@@ -75,8 +58,9 @@ impl MemberCall for FindPut {
     type Reply = PutReport;
 }
 
-impl FindPut {
-    pub(crate) async fn answer(self, handle: &QueueManagerHandle) -> Result<PutReport, Failure> {
+impl Answer for FindPut {
+    async fn answer(self, homes: &Homes) -> Result<PutReport, Failure> {
+        let handle = homes.handle();
         // A replica that has been replaced may lack the put.
         if self.fences && !handle.confirm().await {
             return Err(stopping());
@@ -128,7 +112,7 @@ impl Homes {
             Vec::from_iter((0..TOKENS).map(|index| engine_id(nth(index)).as_bytes().to_vec()));
         let call = FindPut { tokens, fences };
         let report = if member == self.handle.name() {
-            call.answer(&self.handle).await?
+            call.answer(self).await?
         } else {
             self.replication.ask_member(member, 0, &call).await?
         };

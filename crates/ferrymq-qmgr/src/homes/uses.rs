@@ -3,32 +3,12 @@
 use std::time::Duration;
 
 use ferrymq_engine::{ClientReply, ClientRequest, Failure, HomeUse, Reply, Request};
+use ferrymq_proto::member_v1::{AskUse, UseReport};
 use ferrymq_types::{Home, HomeKey, QueueManagerName};
 
-use super::Homes;
+use super::{Answer, Homes};
 use crate::engine_thread::handle::{QueueManagerHandle, unexpected};
 use crate::replication::MemberCall;
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct AskUse {
-    #[prost(string, tag = "1")]
-    kind: String,
-    #[prost(string, tag = "2")]
-    name: String,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct UseReport {
-    #[prost(bool, tag = "1")]
-    is_used: bool,
-    #[prost(bool, tag = "2")]
-    is_exclusive: bool,
-    /// How far the member is in the definitions' log, and the revision of the row there; 0 without one.
-    #[prost(uint64, tag = "3")]
-    index: u64,
-    #[prost(uint64, tag = "4")]
-    revision: u64,
-}
 
 impl MemberCall for AskUse {
     const KIND: &'static str = "home-use";
@@ -36,15 +16,16 @@ impl MemberCall for AskUse {
     type Reply = UseReport;
 }
 
-impl AskUse {
-    fn of(key: &HomeKey) -> Self {
-        Self {
-            kind: key.kind().to_owned(),
-            name: key.name().to_owned(),
-        }
+fn ask_use(key: &HomeKey) -> AskUse {
+    AskUse {
+        kind: key.kind().to_owned(),
+        name: key.name().to_owned(),
     }
+}
 
-    pub(crate) async fn answer(self, handle: &QueueManagerHandle) -> Result<UseReport, Failure> {
+impl Answer for AskUse {
+    async fn answer(self, homes: &Homes) -> Result<UseReport, Failure> {
+        let handle = homes.handle();
         let key = HomeKey::from_parts(&self.kind, &self.name).ok_or_else(unexpected)?;
         let found = local_uses(handle, vec![key.clone()]).await?;
         let table = handle.homes().table().unwrap_or_default();
@@ -100,7 +81,7 @@ impl Homes {
         key: &HomeKey,
         home: &Home,
     ) -> Result<Option<HomeUse>, Failure> {
-        let (member, call) = (home.member(), AskUse::of(key));
+        let (member, call) = (home.member(), ask_use(key));
         let report = self
             .replication
             .ask_member(member, home.revision(), &call)
@@ -130,7 +111,7 @@ impl Homes {
         key: &HomeKey,
         index: u64,
     ) -> Result<Option<QueueManagerName>, Failure> {
-        let (others, call) = (self.others(), AskUse::of(key));
+        let (others, call) = (self.others(), ask_use(key));
         let reports = self.replication.ask_members(&others, index, &call).await;
         let mut silent = None;
         for (member, report) in others.into_iter().zip(reports) {

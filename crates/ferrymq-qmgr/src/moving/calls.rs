@@ -4,9 +4,11 @@ use std::time::Duration;
 
 use ferrymq_engine::{ClientRequest, Failure, HandOverRequest, Request};
 use ferrymq_objects::Usage;
+use ferrymq_proto::member_v1::{Flush, Prepare};
 use ferrymq_types::QueueName;
 
-use crate::engine_thread::handle::{QueueManagerHandle, unexpected};
+use crate::engine_thread::handle::unexpected;
+use crate::homes::{Answer, Homes};
 use crate::replication::MemberCall;
 
 /// The uses of the queues that a member creates for failed messages, by their numbers on the wire.
@@ -17,10 +19,6 @@ const USAGES: [(u32, Usage); 4] = [
     (4, Usage::Poison),
 ];
 
-/// Ends the work on the paused names, and delivers what is on its way to other members.
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Flush {}
-
 impl MemberCall for Flush {
     const KIND: &'static str = "flush";
     /// Puts wait meanwhile.
@@ -28,20 +26,12 @@ impl MemberCall for Flush {
     type Reply = ();
 }
 
-impl Flush {
-    pub(crate) async fn answer(self, handle: &QueueManagerHandle) -> Result<(), Failure> {
+impl Answer for Flush {
+    async fn answer(self, homes: &Homes) -> Result<(), Failure> {
+        let handle = homes.handle();
         let request = Request::Client(ClientRequest::FlushPaused);
         handle.connect().ask(request).await.map(drop)
     }
-}
-
-/// Makes a member ready to receive messages, and creates the queue for failed ones if one is named.
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Prepare {
-    #[prost(string, tag = "1")]
-    queue: String,
-    #[prost(uint32, tag = "2")]
-    usage: u32,
 }
 
 impl MemberCall for Prepare {
@@ -49,17 +39,18 @@ impl MemberCall for Prepare {
     type Reply = ();
 }
 
-impl Prepare {
-    /// `None` unless the queue is for failed messages.
-    pub(crate) fn of_queue(name: &QueueName, usage: Usage) -> Option<Self> {
-        let (usage, _) = USAGES.into_iter().find(|it| it.1 == usage)?;
-        Some(Self {
-            queue: name.to_string(),
-            usage,
-        })
-    }
+/// `None` unless the queue is for failed messages.
+pub(crate) fn prepare_queue(name: &QueueName, usage: Usage) -> Option<Prepare> {
+    let (usage, _) = USAGES.into_iter().find(|it| it.1 == usage)?;
+    Some(Prepare {
+        queue: name.to_string(),
+        usage,
+    })
+}
 
-    pub(crate) async fn answer(self, handle: &QueueManagerHandle) -> Result<(), Failure> {
+impl Answer for Prepare {
+    async fn answer(self, homes: &Homes) -> Result<(), Failure> {
+        let handle = homes.handle();
         let Some((_, usage)) = USAGES.into_iter().find(|it| it.0 == self.usage) else {
             return Ok(());
         };

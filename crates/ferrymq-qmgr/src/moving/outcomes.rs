@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use ferrymq_engine::{ClientReply, ClientRequest, Failure, HandOverRequest, Reply, Request};
+use ferrymq_proto::member_v1::{Outcomes, Resolve};
 use ferrymq_proto::storage::StoredRow as _;
 use ferrymq_types::{
     QueueManagerId, QueueManagerName, ReasonCode, Timestamp, UnitOfWorkId, UnitOfWorkOutcome,
@@ -13,54 +14,37 @@ use ferrymq_types::{
 };
 
 use super::calls::hand_over;
-use crate::engine_thread::handle::{QueueManagerHandle, unexpected};
-use crate::homes::Homes;
+use crate::engine_thread::handle::unexpected;
+use crate::homes::{Answer, Homes};
 use crate::replication::{MemberCall, Replication};
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Outcomes {
-    /// In their stored form.
-    #[prost(bytes = "vec", repeated, tag = "1")]
-    rows: Vec<Vec<u8>>,
-    /// The time up to which the member has forgotten some.
-    #[prost(uint64, tag = "2")]
-    horizon_ms: u64,
-}
 
 impl MemberCall for Outcomes {
     const KIND: &'static str = "adopt-outcomes";
     type Reply = ();
 }
 
-impl Outcomes {
-    fn of(rows: &[UnitOfWorkRow], horizon: Timestamp) -> Self {
-        Self {
-            rows: rows.iter().map(UnitOfWorkRow::to_stored).collect(),
-            horizon_ms: horizon.as_millis(),
-        }
-    }
-
-    fn decoded(&self) -> Result<Vec<UnitOfWorkRow>, Failure> {
-        let rows = self.rows.iter().map(|it| UnitOfWorkRow::from_stored(it));
-        rows.map(|row| row.map_err(|_| unexpected())).collect()
-    }
-
-    pub(crate) async fn answer(self, handle: &QueueManagerHandle) -> Result<(), Failure> {
-        let horizon = Timestamp::from_millis(self.horizon_ms);
-        let request = hand_over(HandOverRequest::AdoptCommits(self.decoded()?, horizon));
-        handle.connect().ask(request).await.map(drop)
+fn encode(rows: &[UnitOfWorkRow], horizon: Timestamp) -> Outcomes {
+    Outcomes {
+        rows: rows.iter().map(UnitOfWorkRow::to_stored).collect(),
+        horizon_ms: horizon.as_millis(),
     }
 }
 
-/// Resolves a unit of work of a former member. 2058 from any member but its heir.
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Resolve {
-    #[prost(bytes = "vec", tag = "1")]
-    member_id: Vec<u8>,
-    #[prost(bytes = "vec", tag = "2")]
-    id: Vec<u8>,
-    #[prost(uint64, tag = "3")]
-    age_ms: u64,
+fn decode(outcomes: &Outcomes) -> Result<Vec<UnitOfWorkRow>, Failure> {
+    let rows = outcomes
+        .rows
+        .iter()
+        .map(|it| UnitOfWorkRow::from_stored(it));
+    rows.map(|row| row.map_err(|_| unexpected())).collect()
+}
+
+impl Answer for Outcomes {
+    async fn answer(self, homes: &Homes) -> Result<(), Failure> {
+        let handle = homes.handle();
+        let horizon = Timestamp::from_millis(self.horizon_ms);
+        let request = hand_over(HandOverRequest::AdoptCommits(decode(&self)?, horizon));
+        handle.connect().ask(request).await.map(drop)
+    }
 }
 
 impl MemberCall for Resolve {
@@ -69,8 +53,9 @@ impl MemberCall for Resolve {
     type Reply = Outcomes;
 }
 
-impl Resolve {
-    pub(crate) async fn answer(self, handle: &QueueManagerHandle) -> Result<Outcomes, Failure> {
+impl Answer for Resolve {
+    async fn answer(self, homes: &Homes) -> Result<Outcomes, Failure> {
+        let handle = homes.handle();
         let (engine, age) = (handle.connect(), Duration::from_millis(self.age_ms));
         let id = unit(&self.member_id)?;
         let Reply::UnitOfWork(Some(_)) = engine.ask(Request::GetUnitOfWork { id }).await? else {
@@ -81,7 +66,7 @@ impl Resolve {
             .ask(Request::Client(ClientRequest::Resolve { id, age }))
             .await?
         {
-            Reply::UnitOfWork(row) => Ok(Outcomes::of(row.as_slice(), Timestamp::ZERO)),
+            Reply::UnitOfWork(row) => Ok(encode(row.as_slice(), Timestamp::ZERO)),
             _ => Err(unexpected()),
         }
     }
@@ -102,7 +87,7 @@ pub(crate) async fn pass_on(homes: &Homes, heir: &QueueManagerName) -> Result<()
         let Reply::Client(ClientReply::Commits(rows, horizon)) = page else {
             return Err(unexpected());
         };
-        let call = Outcomes::of(&rows, horizon);
+        let call = encode(&rows, horizon);
         homes.replication().ask_member(heir, 0, &call).await?;
         after = rows.last().map(|row| row.id);
         if after.is_none() {
@@ -123,7 +108,7 @@ pub(crate) async fn confirm(
         time: crate::clock::wall(),
         message_id: None,
     };
-    let call = Outcomes::of(&[row], Timestamp::ZERO);
+    let call = encode(&[row], Timestamp::ZERO);
     replication.ask_member(heir, 0, &call).await
 }
 
@@ -148,5 +133,5 @@ pub(crate) async fn resolve(
     members.push(homes.handle().name().clone());
     let answers = homes.replication().ask_members(&members, 0, &call).await;
     let answer = answers.into_iter().find_map(Result::ok)?;
-    Some(answer.decoded().ok()?.pop())
+    Some(decode(&answer).ok()?.pop())
 }

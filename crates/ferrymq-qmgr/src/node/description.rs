@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ferrymq_objects::Command;
 use ferrymq_proto::storage_v1::placement_proposal::Change;
 use ferrymq_proto::storage_v1::{NodePlacement, PlacementProposal, SubjectAttribute};
 use tokio::time::sleep;
@@ -36,13 +35,10 @@ pub(super) async fn publish(host: Arc<Host>) {
     host.shutdown().run_until_cancelled(Box::pin(follow)).await;
 }
 
-/// The description of this node, if the cluster has another and can take this one. A standalone node needs none.
+/// The description of this node, if the cluster has another. A standalone node needs none.
 fn unpublished(host: &Host) -> Option<NodePlacement> {
     let (metadata, config) = (host.metadata(), host.config());
-    if metadata.definitions().command_version < Command::VERSION_OF_UNIFORM_CLUSTERS
-        || metadata.nodes().len() < 2
-        || host.is_removed()
-    {
+    if metadata.nodes().len() < 2 || host.is_removed() {
         return None;
     }
     let (identity, placements) = (host.tls()?.current(), metadata.placements());
@@ -59,7 +55,7 @@ fn unpublished(host: &Host) -> Option<NodePlacement> {
             .node(id)
             .map(|it| it.name.clone())
             .unwrap_or_default(),
-        zone: config.additions().placement.zone().unwrap_or("").to_owned(),
+        zone: config.placement.zone().unwrap_or("").to_owned(),
         client_address: host.client_address(),
         subject: subject.collect(),
         draining: placements.is_draining(id),

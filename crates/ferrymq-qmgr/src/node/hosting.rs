@@ -160,11 +160,7 @@ impl Node {
             action,
         );
         loop {
-            let proposed = async {
-                host.metadata().enable_in_new_cluster().await?;
-                host.metadata().propose(&command).await
-            };
-            match Box::pin(proposed).await {
+            match Box::pin(host.metadata().propose(&command)).await {
                 Ok(_) | Err(ProposeError::Refused(CommandError::QueueManagerExists { .. })) => {
                     return Ok(());
                 }

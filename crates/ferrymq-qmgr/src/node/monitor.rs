@@ -5,7 +5,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use ferrymq_metadata::Member;
-use ferrymq_objects::Command;
 use tracing::warn;
 
 use crate::clock::Clock;
@@ -22,7 +21,7 @@ const MEMBER_INTERVAL: Duration = Duration::from_secs(1);
 const STEP_SHOWN: Duration = Duration::from_secs(60);
 
 /// Channels to a member that is back are retried after 1, 2, 4, ... up to this many rounds: its listener may be reachable
-/// later than its gossip, and older releases do not announce their queue managers.
+/// later than its gossip.
 const RETRY_ROUNDS_MAX: u64 = 256;
 
 #[derive(Debug, Default)]
@@ -115,7 +114,7 @@ async fn watch_members(queue_managers: &QueueManagers, observations: &Observatio
     // For members that were down: the rounds in which they have been up since.
     let mut rounds_up: BTreeMap<u64, u64> = BTreeMap::new();
     while !queue_managers.host().is_removed() {
-        let members = members(queue_managers.host()).await;
+        let members = members(queue_managers.host());
         for (member, is_up) in &members {
             if !is_up {
                 rounds_up.insert(member.id, 0);
@@ -147,13 +146,8 @@ async fn watch_members(queue_managers: &QueueManagers, observations: &Observatio
 }
 
 /// Each member, and whether it is up.
-async fn members(host: &Host) -> Vec<(Member, bool)> {
+fn members(host: &Host) -> Vec<(Member, bool)> {
     let metadata = host.metadata();
-    // Until this version is enabled, a member may run a release without gossip.
-    if metadata.definitions().command_version < Command::VERSION_OF_UNIFORM_CLUSTERS {
-        let members = metadata.members().await.members.into_iter();
-        return members.map(|m| (m.member, m.reachable)).collect();
-    }
     let up = host.gossip().watch_up().borrow().clone();
     let with_state = |member: Member| {
         let is_up = up.contains(&member.id);

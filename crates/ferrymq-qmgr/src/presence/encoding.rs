@@ -5,98 +5,17 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use ferrymq_engine::{Backlogs, ConsumerFilter, MatchIds, Offer, Presence, Readiness};
+use ferrymq_proto::member_v1 as pb;
 use ferrymq_selector::Selector;
 use ferrymq_types::{
     ClusterName, CorrelationId, MessageId, QueueManagerName, QueueName, Timestamp,
 };
-use prost::Message;
-
-#[derive(Message)]
-struct WirePresence {
-    /// When the queue manager started, in milliseconds. Release 0.2.0 retries its channels when this changes.
-    #[prost(uint64, tag = "1")]
-    started: u64,
-    #[prost(string, tag = "2")]
-    cluster: String,
-    #[prost(message, repeated, tag = "3")]
-    offers: Vec<WireOffer>,
-    #[prost(string, repeated, tag = "4")]
-    draining: Vec<String>,
-    #[prost(string, repeated, tag = "5")]
-    full: Vec<String>,
-    #[prost(bool, tag = "6")]
-    lacks_space: bool,
-    #[prost(message, optional, tag = "7")]
-    backlogs: Option<WireBacklogs>,
-}
-
-#[derive(Message)]
-struct WireBacklogs {
-    #[prost(string, repeated, tag = "1")]
-    queues: Vec<String>,
-    #[prost(bool, tag = "2")]
-    is_truncated: bool,
-    #[prost(message, repeated, tag = "3")]
-    answers: Vec<WireAnswer>,
-}
-
-#[derive(Message)]
-struct WireAnswer {
-    #[prost(string, tag = "1")]
-    queue: String,
-    #[prost(string, tag = "2")]
-    member: String,
-    #[prost(uint64, tag = "3")]
-    inquiry: u64,
-}
-
-/// The part of [`WirePresence`] that the runtime reads.
-#[derive(Message)]
-struct WireSpace {
-    #[prost(bool, tag = "6")]
-    lacks_space: bool,
-}
-
-#[derive(Message)]
-struct WireOffer {
-    #[prost(string, tag = "1")]
-    queue: String,
-    #[prost(uint32, tag = "2")]
-    room: u32,
-    #[prost(uint64, tag = "3")]
-    grant: u64,
-    #[prost(message, repeated, tag = "4")]
-    consumers: Vec<WireConsumer>,
-    #[prost(uint64, optional, tag = "5")]
-    inquiry: Option<u64>,
-}
-
-#[derive(Message)]
-struct WireConsumer {
-    #[prost(bool, tag = "1")]
-    is_waiting: bool,
-    #[prost(bytes = "vec", optional, tag = "2")]
-    message_id: Option<Vec<u8>>,
-    #[prost(bytes = "vec", optional, tag = "3")]
-    correlation_id: Option<Vec<u8>>,
-    #[prost(bytes = "vec", optional, tag = "4")]
-    group_id: Option<Vec<u8>>,
-    #[prost(string, optional, tag = "5")]
-    selector: Option<String>,
-    /// The number of such consumers, if they lack work.
-    #[prost(uint32, optional, tag = "6")]
-    idle: Option<u32>,
-    /// No get of theirs waits.
-    #[prost(bool, tag = "7")]
-    is_idle_polling: bool,
-    #[prost(bool, tag = "8")]
-    is_standby: bool,
-}
+use prost::Message as _;
 
 pub(super) fn encode(presence: &Presence, started: Timestamp) -> Bytes {
     let consumer = |offer: &Offer, (filter, readiness): (&ConsumerFilter, &Readiness)| {
         let (ids, idle) = (filter.ids(), offer.idle.get(filter));
-        WireConsumer {
+        pb::Consumer {
             idle: idle.map(|(_, consumers)| *consumers),
             is_idle_polling: idle.is_some_and(|(how, _)| *how == Readiness::Polling),
             is_standby: offer.standby.contains(filter),
@@ -107,7 +26,7 @@ pub(super) fn encode(presence: &Presence, started: Timestamp) -> Bytes {
             selector: filter.selector().map(str::to_owned),
         }
     };
-    let offers = presence.offers.iter().map(|(queue, offer)| WireOffer {
+    let offers = presence.offers.iter().map(|(queue, offer)| pb::Offer {
         queue: queue.mq_name().to_owned(),
         room: offer.room,
         grant: offer.grant,
@@ -118,7 +37,7 @@ pub(super) fn encode(presence: &Presence, started: Timestamp) -> Bytes {
             .map(|it| consumer(offer, it))
             .collect(),
     });
-    let wire = WirePresence {
+    let wire = pb::Presence {
         started: started.as_millis(),
         cluster: presence.cluster.to_string(),
         offers: offers.collect(),
@@ -134,16 +53,16 @@ fn encode_names(queues: &BTreeSet<QueueName>) -> Vec<String> {
     queues.iter().map(|it| it.mq_name().to_owned()).collect()
 }
 
-fn encode_backlogs(backlogs: &Backlogs) -> WireBacklogs {
+fn encode_backlogs(backlogs: &Backlogs) -> pb::Backlogs {
     let answers = backlogs
         .answers
         .iter()
-        .map(|((queue, member), inquiry)| WireAnswer {
+        .map(|((queue, member), inquiry)| pb::InquiryAnswer {
             queue: queue.mq_name().to_owned(),
             member: member.to_string(),
             inquiry: *inquiry,
         });
-    WireBacklogs {
+    pb::Backlogs {
         queues: encode_names(&backlogs.queues),
         is_truncated: backlogs.is_truncated,
         answers: answers.collect(),
@@ -152,7 +71,7 @@ fn encode_backlogs(backlogs: &Backlogs) -> WireBacklogs {
 
 /// Leaves out the consumers that this release does not understand: they attract nothing from here.
 pub(super) fn decode(value: &[u8]) -> Option<Presence> {
-    let wire = WirePresence::decode(value).ok()?;
+    let wire = pb::Presence::decode(value).ok()?;
     let mut presence = Presence::new(ClusterName::new(&wire.cluster).ok()?);
     for offered in wire.offers {
         let mut offer = Offer::default();
@@ -181,7 +100,7 @@ fn decode_names(names: &[String]) -> Option<BTreeSet<QueueName>> {
     names.iter().map(|name| QueueName::new(name).ok()).collect()
 }
 
-fn decode_backlogs(wire: &WireBacklogs) -> Option<Backlogs> {
+fn decode_backlogs(wire: &pb::Backlogs) -> Option<Backlogs> {
     let mut backlogs = Backlogs::default();
     (backlogs.queues, backlogs.is_truncated) = (decode_names(&wire.queues)?, wire.is_truncated);
     for answer in &wire.answers {
@@ -193,7 +112,7 @@ fn decode_backlogs(wire: &WireBacklogs) -> Option<Backlogs> {
 }
 
 pub(super) fn lacks_space(value: &[u8]) -> bool {
-    WireSpace::decode(value).is_ok_and(|wire| wire.lacks_space)
+    pb::Space::decode(value).is_ok_and(|wire| wire.lacks_space)
 }
 
 const fn readiness(is_waiting: bool) -> Readiness {
@@ -204,7 +123,7 @@ const fn readiness(is_waiting: bool) -> Readiness {
     }
 }
 
-fn consumer(wire: WireConsumer) -> Option<(ConsumerFilter, Readiness)> {
+fn consumer(wire: pb::Consumer) -> Option<(ConsumerFilter, Readiness)> {
     let id = |bytes: Option<Vec<u8>>| bytes.map(<[u8; 24]>::try_from).transpose().ok();
     let ids = MatchIds {
         message_id: id(wire.message_id)?.map(MessageId::new),

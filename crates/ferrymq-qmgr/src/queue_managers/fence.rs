@@ -27,8 +27,7 @@ pub(super) async fn fence_objects(
     mut closed: Vec<Closable>,
 ) -> Vec<Closable> {
     let host = queue_managers.host();
-    let has_plans = host.metadata().definitions().command_version >= Command::VERSION_OF_PLANS;
-    for some in closed.chunks(if has_plans { FENCED_AT_ONCE } else { 1 }) {
+    for some in closed.chunks(FENCED_AT_ONCE) {
         loop {
             // An object whose deletion has won refuses its fence, and needs none.
             let current = Box::pin(host.metadata().current()).await.ok();

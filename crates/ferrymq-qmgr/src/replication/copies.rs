@@ -9,7 +9,6 @@ use ferrymq_proto::admin_v1::replication_client::ReplicationClient;
 use ferrymq_replica::ReplicaStore;
 use ferrymq_types::{Epoch, Position, QueueManagerName};
 use tokio::time::{Instant, sleep, timeout};
-use tonic::Code;
 
 use super::{POLL_INTERVAL, ReplicaRole};
 use crate::replication::Replication;
@@ -158,10 +157,7 @@ pub(super) async fn remote(
             this_node_only: true,
         };
         let answer = ReplicationClient::new(channel).list_copies(request).await;
-        let copy = answer.map_err(|status| match status.code() {
-            Code::Unimplemented => "the node runs an older release".to_owned(),
-            _ => status.message().to_owned(),
-        });
+        let copy = answer.map_err(|status| status.message().to_owned());
         copy.and_then(|answer| answer.into_inner().copies.pop().ok_or_else(String::new))
             .map_err(|why| (CopyState::Unknown, why))
     };

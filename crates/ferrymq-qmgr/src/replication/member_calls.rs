@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ferrymq_engine::Failure;
+use ferrymq_proto::admin_v1::AskMemberRequest;
+use ferrymq_proto::admin_v1::uniform_member_client::UniformMemberClient;
 use ferrymq_types::{QueueManagerName, ReasonCode};
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
@@ -14,8 +16,6 @@ use tonic::{Extensions, Request, Response, Status};
 
 use super::Replication;
 use crate::engine_thread::handle::unexpected;
-use crate::schema::admin::v1::AskMemberRequest;
-use crate::schema::admin::v1::uniform_member_client::UniformMemberClient;
 
 /// The longest call or reply: one message with its properties.
 pub(crate) const MEMBER_CALL_BYTES_MAX: usize = 128 * 1024 * 1024;

@@ -6,11 +6,9 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use ferrymq_metadata::gossip::{Entries, Entry, Gossip};
-use ferrymq_objects::Command;
 use ferrymq_replica::GroupStatus;
 use ferrymq_types::QueueManagerName;
 
-use super::placement::wanted;
 use super::{Replication, ReplicationStatus, next_poll};
 use crate::host::Host;
 
@@ -77,39 +75,32 @@ pub(crate) async fn follow(replication: &Replication) {
         let current = definitions.borrow_and_update().definitions.clone();
         let entries = gossip.borrow_and_update().clone();
         let open = registry.open();
-        let has_gossip = current.command_version >= Command::VERSION_OF_UNIFORM_CLUSTERS;
         let all = current.queue_managers.iter();
         let replicated = all.filter(|(_, q)| q.attributes.is_replicated());
         let others = replicated
             .map(|(name, _)| name)
             .filter(|name| open.binary_search(name).is_err());
-        // Until then, a replica may run a release without gossip.
-        if !has_gossip {
-            let polls = Vec::from_iter(others.map(|name| poll(replication, name)));
-            futures::future::join_all(polls).await;
-        } else {
-            // A status has the names of nodes.
-            if std::mem::replace(&mut nodes, host.metadata().nodes()) != nodes {
-                sources.clear();
-            }
-            let mut before = std::mem::take(&mut sources);
-            for name in others {
-                let views = || views_of(&entries, name);
-                let same = before.remove_entry(name);
-                let same = same.filter(|(_, old)| old.iter().eq(views()));
-                let (name, source) = same.unwrap_or_else(|| {
-                    let decoded = views().filter_map(|entry| GroupStatus::decode(&entry.value));
-                    set_status(replication, name, decoded.max_by_key(authority));
-                    (name.clone(), views().cloned().collect())
-                });
-                sources.insert(name, source);
-            }
+        // A status has the names of nodes.
+        if std::mem::replace(&mut nodes, host.metadata().nodes()) != nodes {
+            sources.clear();
+        }
+        let mut before = std::mem::take(&mut sources);
+        for name in others {
+            let views = || views_of(&entries, name);
+            let same = before.remove_entry(name);
+            let same = same.filter(|(_, old)| old.iter().eq(views()));
+            let (name, source) = same.unwrap_or_else(|| {
+                let decoded = views().filter_map(|entry| GroupStatus::decode(&entry.value));
+                set_status(replication, name, decoded.max_by_key(authority));
+                (name.clone(), views().cloned().collect())
+            });
+            sources.insert(name, source);
         }
         loop {
             tokio::select! {
                 Ok(()) = gossip.changed() => break,
                 Ok(()) = definitions.changed() => break,
-                () = next_poll() => if !has_gossip || registry.open() != open {
+                () = next_poll() => if registry.open() != open {
                     break;
                 },
             }
@@ -129,12 +120,6 @@ fn views_of<'a>(
 /// Ranks views: the latest epoch first, and within it the leader's.
 fn authority(view: &GroupStatus) -> (u64, bool) {
     (view.epoch, view.active == Some(view.node))
-}
-
-async fn poll(replication: &Replication, name: &QueueManagerName) {
-    let nodes = wanted(replication, name);
-    let group = replication.replicas().status_of(name.as_str(), &nodes);
-    set_status(replication, name, group.await);
 }
 
 fn set_status(replication: &Replication, name: &QueueManagerName, group: Option<GroupStatus>) {

@@ -185,7 +185,7 @@ impl Explanation<'_> {
 
     /// Whether the AMQP listener of this node selects the channel.
     fn check_listener(&mut self, name: &ChannelName) {
-        let Some(address) = self.security.host.config().additions().amqp else {
+        let Some(address) = self.security.host.config().listen.amqp else {
             let cause = "this node has no AMQP listener; set listen.amqp in its configuration";
             return self.fail("listener", cause.to_owned(), String::new());
         };

@@ -151,31 +151,31 @@ impl AdminRequest for FoundMessage {
     }
 }
 
-impl AdminRequest for crate::schema::admin::v1::CreateClusterBackupRequest {
+impl AdminRequest for ferrymq_proto::admin_v1::CreateClusterBackupRequest {
     fn operation(&self) -> Operation {
         Operation::new("create-cluster-backup", Administer, "").on(&self.directory)
     }
 }
 
-impl AdminRequest for crate::schema::admin::v1::GetUpgradeRequest {
+impl AdminRequest for ferrymq_proto::admin_v1::GetUpgradeRequest {
     fn operation(&self) -> Operation {
         Operation::new("get-upgrade", Display, "")
     }
 }
 
-impl AdminRequest for crate::schema::admin::v1::ConfirmUpgradeRequest {
+impl AdminRequest for ferrymq_proto::admin_v1::ConfirmUpgradeRequest {
     fn operation(&self) -> Operation {
         Operation::new("confirm-upgrade", Administer, "")
     }
 }
 
-impl AdminRequest for crate::schema::admin::v1::ListBranchesRequest {
+impl AdminRequest for ferrymq_proto::admin_v1::ListBranchesRequest {
     fn operation(&self) -> Operation {
         Operation::new("list-branches", Display, &self.queue_manager)
     }
 }
 
-impl AdminRequest for crate::schema::admin::v1::ForceBranchRequest {
+impl AdminRequest for ferrymq_proto::admin_v1::ForceBranchRequest {
     fn operation(&self) -> Operation {
         let detail = format!("{} {}", self.action, self.user());
         Operation::new("force-branch", Administer, &self.queue_manager)
@@ -185,25 +185,25 @@ impl AdminRequest for crate::schema::admin::v1::ForceBranchRequest {
 }
 
 /// To apply a plan, the caller also needs what each of its commands does.
-impl AdminRequest for crate::schema::admin::v1::PlanRequest {
+impl AdminRequest for ferrymq_proto::admin_v1::PlanRequest {
     fn operation(&self) -> Operation {
         Operation::new("check-plan", Display, &self.queue_manager)
     }
 }
 
-impl AdminRequest for crate::schema::admin::v1::ListReleasesRequest {
+impl AdminRequest for ferrymq_proto::admin_v1::ListReleasesRequest {
     fn operation(&self) -> Operation {
         Operation::new("list-releases", Display, "")
     }
 }
 
-impl AdminRequest for crate::schema::admin::v1::GetLogLevelRequest {
+impl AdminRequest for ferrymq_proto::admin_v1::GetLogLevelRequest {
     fn operation(&self) -> Operation {
         Operation::new("get-log-level", Display, "").on(&self.node)
     }
 }
 
-impl AdminRequest for crate::schema::admin::v1::SetLogLevelRequest {
+impl AdminRequest for ferrymq_proto::admin_v1::SetLogLevelRequest {
     fn operation(&self) -> Operation {
         Operation::new("set-log-level", Administer, "")
             .on(&self.node)

@@ -1,11 +1,10 @@
 //! Adding, changing and removing the cluster's users.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use ferrymq_authority::Role;
 use ferrymq_metadata::{UserAccount, Users};
-use ferrymq_objects::{Command, ENTITY_LENGTH_MAX};
+use ferrymq_objects::ENTITY_LENGTH_MAX;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::status::CallError;
 use ferrymq_types::{ReasonCode, mqrccf};
@@ -20,9 +19,6 @@ pub(crate) const NAME_LENGTH_MAX: usize = ENTITY_LENGTH_MAX;
 const PASSWORD_BYTES_MAX: usize = 1024;
 const GROUPS_MAX: usize = 64;
 const USERS_MAX: usize = 10_000;
-/// How long a change waits for the nodes of a new cluster to agree on a command version.
-const VERSION_TIMEOUT: Duration = Duration::from_secs(5);
-
 /// Whether the user must exist beforehand.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Mode {
@@ -108,11 +104,6 @@ pub(crate) fn describe(name: &str, account: &UserAccount) -> pb::User {
 
 /// The users with every change that was acknowledged before this call.
 async fn current(security: &Security) -> Result<Arc<Users>, CallError> {
-    let mut applied = security.host.metadata().watch();
-    let supported = applied
-        .wait_for(|applied| applied.definitions.command_version >= Command::VERSION_OF_USERS);
-    // After a timeout, the proposal reports that some node is too old.
-    drop(tokio::time::timeout(VERSION_TIMEOUT, supported).await);
     let read = security.host.metadata().current().await;
     read.map_err(|cause| {
         error(

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use ferrymq_authority::User;
 use ferrymq_channel::{Caller, Close, CloseReason, PROTOCOL_VERSION, ReceiverFrame, SenderFrame};
 use ferrymq_objects::Channel;
+use ferrymq_proto::channel_v1 as pb;
 use ferrymq_transport::PeerInfo;
 use ferrymq_types::{ChannelName, QueueManagerName};
 use futures::{Stream, StreamExt as _};
@@ -24,7 +25,6 @@ use crate::channels::{
     PING_BYTES_MAX, Packing, SenderEpochs, close_to_wire, receiver_to_wire, sender_to_wire,
 };
 use crate::replication::Replication;
-use crate::schema::channel::v1 as pb;
 use crate::security::{self, Security};
 use crate::services::server_trait::{apply, grpc_service};
 

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use ferrymq_metadata::{Member, MembershipError, TokenTerms};
+use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::status::CallError;
 use ferrymq_types::mqrccf;
 use tonic::{Request, Response, Status};
@@ -14,7 +15,6 @@ use crate::error::call_error_with;
 use crate::host::Host;
 use crate::network::subject_pattern;
 use crate::replication::placement;
-use crate::schema::admin::v1 as pb;
 use crate::services::admin::{AdminService, hosted};
 use crate::services::server_trait::{apply, grpc_service};
 

@@ -1,16 +1,16 @@
 //! `ferrymq.admin.v1.Diagnostics`: the releases and log levels of nodes.
 
 use ferrymq_metadata::PeerNetwork as _;
+use ferrymq_proto::admin_v1 as pb;
+use ferrymq_proto::admin_v1::diagnostics_client::DiagnosticsClient;
+use ferrymq_proto::admin_v1::diagnostics_server::{Diagnostics, DiagnosticsServer};
 use ferrymq_types::ReasonCode;
 use tonic::transport::Channel;
-use tonic::{Code, Request, Response, Status};
+use tonic::{Request, Response, Status};
 
 use crate::error::call_error_with;
 use crate::logging;
 use crate::releases;
-use crate::schema::admin::v1 as pb;
-use crate::schema::admin::v1::diagnostics_client::DiagnosticsClient;
-use crate::schema::admin::v1::diagnostics_server::{Diagnostics, DiagnosticsServer};
 use crate::services::admin::{AdminService, passed_on};
 use crate::services::cluster::{find_member, refused};
 use crate::services::server_trait::{apply, grpc_service};
@@ -46,16 +46,6 @@ impl DiagnosticsService {
     }
 }
 
-fn explained(status: Status, node: &str) -> Status {
-    if status.code() != Code::Unimplemented {
-        return status;
-    }
-    let text = format!(
-        "node {node} runs an older release, which reads log.level only at its start; upgrade it first"
-    );
-    call_error_with(ReasonCode::NODES_TOO_OLD, text).to_status()
-}
-
 #[apply(grpc_service)]
 impl Diagnostics for DiagnosticsService {
     async fn list_releases(
@@ -76,8 +66,7 @@ impl Diagnostics for DiagnosticsService {
         self.0.admit(&request)?;
         let request = request.into_inner();
         if let Some(mut other) = self.other(&request.node).await? {
-            let answer = other.get_log_level(request.clone()).await;
-            return answer.map_err(|status| explained(status, &request.node));
+            return other.get_log_level(request).await;
         }
         let (node, level) = (self.own_name(), logging::current_level().map_err(refused)?);
         Ok(Response::new(pb::GetLogLevelResponse { node, level }))
@@ -90,8 +79,7 @@ impl Diagnostics for DiagnosticsService {
         let who = self.0.admit(&request)?;
         let request = request.into_inner();
         if let Some(mut other) = self.other(&request.node).await? {
-            let answer = other.set_log_level(passed_on(request.clone(), &who)).await;
-            return answer.map_err(|status| explained(status, &request.node));
+            return other.set_log_level(passed_on(request, &who)).await;
         }
         logging::set_level(&request.level, &who).map_err(refused)?;
         let node = self.own_name();

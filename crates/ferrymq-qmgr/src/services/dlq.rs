@@ -19,6 +19,7 @@ use std::pin::Pin;
 use ferrymq_engine::{
     DeadGroupPlace, DeadLetterReply, DeadLetterRequest, Failure, Reply, Request as Ask,
 };
+use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::{MessageId, QueueManagerName, ReasonCode};
 use futures::{Stream, TryStreamExt as _};
 use tonic::{Request, Response, Status};
@@ -26,7 +27,6 @@ use tonic::{Request, Response, Status};
 use crate::application::call_error;
 use crate::engine_thread::dead_letters::{ask, statistics};
 use crate::engine_thread::handle::{Connection, unexpected};
-use crate::schema::admin::v1 as pb;
 use crate::security::FoundMessage;
 use crate::services::admin::{AdminService, Place, dlq_client, passed_on};
 use crate::services::server_trait::{apply, grpc_service};
@@ -198,9 +198,8 @@ impl pb::dlq_server::Dlq for DlqService {
             && !self.0.is_for_nodes()
         {
             request.queue_manager = name.to_string();
-            if let Some(stream) = Box::pin(failover::start(&self.0, &request, &who)).await? {
-                return Ok(Response::new(stream));
-            }
+            let stream = Box::pin(failover::start(&self.0, &request, &who)).await?;
+            return Ok(Response::new(stream));
         }
         let local = match self.0.route(&mut request.queue_manager).await? {
             Place::Here(local) => local,

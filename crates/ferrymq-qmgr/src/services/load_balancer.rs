@@ -28,7 +28,6 @@ pub(crate) fn apply(queue_managers: &Arc<QueueManagers>, routes: Routes) -> Rout
     let balancers: Arc<[Target]> = queue_managers
         .host()
         .config()
-        .additions()
         .advertise
         .load_balancers()
         .into();

@@ -4,6 +4,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use ferrymq_engine::Failure;
+use ferrymq_proto::admin_v1 as pb;
+use ferrymq_proto::admin_v1::uniform_member_server::{UniformMember, UniformMemberServer};
+use ferrymq_proto::member_v1::{
+    AskUse, FindDynamic, FindPut, Flush, Outcomes, PauseCall, Prepare, Resolve, TopicCall,
+};
 use ferrymq_types::{QueueManagerName, ReasonCode};
 use futures::future::BoxFuture;
 use prost::Message as _;
@@ -15,19 +20,12 @@ use crate::commands::order_keys::ReserveKeyIndex;
 use crate::commands::plan::CheckIdle;
 use crate::commands::stages::RunStage;
 use crate::commands::{CommandServer, members};
-use crate::dynamic_queues::FindDynamic;
 use crate::engine_thread::handle::{stopping, unexpected};
-use crate::homes::put_search::FindPut;
-use crate::homes::uses::AskUse;
-use crate::moving::calls::{Flush, Prepare};
-use crate::moving::outcomes::{Outcomes, Resolve};
+use crate::homes::{Answer, Homes};
 use crate::queue_managers::APPLY_TIMEOUT;
 use crate::replication::{MEMBER_CALL_BYTES_MAX, MemberCall};
-use crate::schema::admin::v1 as pb;
-use crate::schema::admin::v1::uniform_member_server::{UniformMember, UniformMemberServer};
-use crate::services::dlq::pause::PauseCall;
 use crate::services::server_trait::{apply, grpc_service};
-use crate::subscriptions::{self, TopicCall};
+use crate::subscriptions;
 
 #[derive(Debug)]
 pub(crate) struct MemberService(Arc<CommandServer>);
@@ -77,14 +75,16 @@ async fn answer(
         }
     }
     let body = request.body.clone();
+    let homes = Homes::new(server.replication(), &local.handle);
     match request.kind.as_str() {
-        Flush::KIND => serve(body, |call: Flush| call.answer(&local.handle)).await,
-        Prepare::KIND => serve(body, |call: Prepare| call.answer(&local.handle)).await,
-        Outcomes::KIND => serve(body, |call: Outcomes| call.answer(&local.handle)).await,
-        Resolve::KIND => serve(body, |call: Resolve| call.answer(&local.handle)).await,
-        FindPut::KIND => serve(body, |call: FindPut| call.answer(&local.handle)).await,
-        PauseCall::KIND => serve(body, |call: PauseCall| call.answer(&local.handle)).await,
-        AskUse::KIND => serve(body, |call: AskUse| call.answer(&local.handle)).await,
+        Flush::KIND => serve_with::<Flush>(body, &homes).await,
+        Prepare::KIND => serve_with::<Prepare>(body, &homes).await,
+        Outcomes::KIND => serve_with::<Outcomes>(body, &homes).await,
+        Resolve::KIND => serve_with::<Resolve>(body, &homes).await,
+        FindPut::KIND => serve_with::<FindPut>(body, &homes).await,
+        FindDynamic::KIND => serve_with::<FindDynamic>(body, &homes).await,
+        PauseCall::KIND => serve_with::<PauseCall>(body, &homes).await,
+        AskUse::KIND => serve_with::<AskUse>(body, &homes).await,
         CheckIdle::KIND => serve(body, |call: CheckIdle| call.answer(&local.handle)).await,
         RunStage::KIND => serve(body, |call: RunStage| call.answer(server, local)).await,
         ReserveKeyIndex::KIND => {
@@ -95,18 +95,17 @@ async fn answer(
             .await
         }
         TopicCall::KIND => {
-            let homes = crate::homes::Homes::new(server.replication(), &local.handle);
             serve(body, |call: TopicCall| {
                 Box::pin(subscriptions::answer(homes, call))
             })
             .await
         }
-        FindDynamic::KIND => {
-            let homes = crate::homes::Homes::new(server.replication(), &local.handle);
-            serve(body, |call: FindDynamic| call.answer(homes)).await
-        }
         _ => Err(ReasonCode::NODES_TOO_OLD.into()),
     }
+}
+
+async fn serve_with<C: Answer>(body: Bytes, homes: &Homes) -> Result<Bytes, Failure> {
+    serve(body, |call: C| call.answer(homes)).await
 }
 
 async fn serve<C: MemberCall, F: Future<Output = Result<C::Reply, Failure>>>(

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_metadata::ProposeError;
-use ferrymq_objects::{Command, CommandError, QueueManager};
+use ferrymq_objects::{CommandError, QueueManager};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::admin_v1::placement_server::{Placement, PlacementServer};
 use ferrymq_types::{QueueManagerName, ReasonCode};
@@ -60,18 +60,12 @@ impl PlacementService {
         AdminService::new(self.admin.server.clone(), Callers::Administrators)
     }
 
-    /// Waits until this node has every change that was made so far. Fails unless all nodes understand placements.
+    /// Waits until this node has every change that was made so far.
     async fn catch_up(&self) -> Result<(), Status> {
-        let metadata = self.host().metadata();
-        Box::pin(metadata.wait_newest_commands()).await;
-        let definitions = Box::pin(metadata.current()).await;
-        let definitions = definitions
-            .map_err(|error| call_error_with(error.reason(), error.to_string()).to_status())?;
-        let version = Command::VERSION_OF_UNIFORM_CLUSTERS;
-        if definitions.command_version < version {
-            return Err(command_error(&CommandError::NotYet { version }));
-        }
-        Ok(())
+        let current = Box::pin(self.host().metadata().current()).await;
+        current
+            .map(drop)
+            .map_err(|error| call_error_with(error.reason(), error.to_string()).to_status())
     }
 
     fn defined(&self, name: &str) -> Result<Arc<QueueManager>, Status> {

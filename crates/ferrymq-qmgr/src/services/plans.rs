@@ -2,6 +2,8 @@
 
 use ferrymq_authority::Permission;
 use ferrymq_objects::{Command, OperatorMessage};
+use ferrymq_proto::admin_v1 as pb;
+use ferrymq_proto::admin_v1::plans_client::PlansClient;
 use ferrymq_proto::status::CallError;
 use prost::Message as _;
 use tokio_util::sync::CancellationToken;
@@ -11,8 +13,6 @@ use tonic::{Request, Response, Status, Streaming};
 use crate::commands::allows_change;
 use crate::commands::plan::{Failure, PlanCall};
 use crate::error::call_error_with;
-use crate::schema::admin::v1 as pb;
-use crate::schema::admin::v1::plans_client::PlansClient;
 use crate::services::admin::mqsc::Runner;
 use crate::services::admin::{AdminService, Place, passed_on, run_response};
 use crate::services::server_trait::{apply, grpc_service};

@@ -9,7 +9,7 @@ use ferrymq_proto::admin_v1::replication_client::ReplicationClient;
 use ferrymq_proto::admin_v1::replication_server::{Replication, ReplicationServer};
 use ferrymq_types::QueueManagerName;
 use tokio::time::{sleep, timeout};
-use tonic::{Code, Request, Response, Status};
+use tonic::{Request, Response, Status};
 
 use super::admin::{AdminService, Callers, Place, passed_on, unknown_queue_manager};
 use super::cluster::{find_member, refused};
@@ -99,19 +99,8 @@ impl ReplicationService {
         who: &str,
     ) -> Result<pb::RecoverFromCopyResponse, Status> {
         let mut other = ReplicationClient::new(self.0.channel_to(survivor).await?);
-        let (queue_manager, node) = (request.queue_manager.clone(), request.node.clone());
-        match other.recover_from_copy(passed_on(request, who)).await {
-            // An older release compares no copies.
-            Err(status) if status.code() == Code::Unimplemented => {
-                let request = pb::ForceRecoveryRequest {
-                    queue_manager,
-                    node,
-                };
-                other.force_recovery(passed_on(request, who)).await?;
-                Ok(pb::RecoverFromCopyResponse::default())
-            }
-            answer => Ok(answer?.into_inner()),
-        }
+        let answer = other.recover_from_copy(passed_on(request, who)).await?;
+        Ok(answer.into_inner())
     }
 
     /// A replica leads before its engine has started, and may fail to start it. Succeeds once the queue manager serves on `node`.

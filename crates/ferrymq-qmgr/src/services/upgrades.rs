@@ -1,11 +1,11 @@
 //! `ferrymq.admin.v1.Upgrades`: the state of an upgrade, and its confirmation.
 
 use ferrymq_objects::Command;
+use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::ReasonCode;
 use tonic::{Request, Response, Status};
 
 use crate::error::call_error_with;
-use crate::schema::admin::v1 as pb;
 use crate::services::admin::AdminService;
 use crate::services::server_trait::{apply, grpc_service};
 

@@ -1,13 +1,13 @@
 //! `ferrymq.admin.v1.Xa`: lists XA branches, and forces their outcomes.
 
 use ferrymq_engine::{BranchEnd, BranchId, BranchStatus, ClientRequest, Failure, Xid};
+use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::{ReasonCode, Timestamp, UnitOfWorkOutcome};
 use tonic::{Request, Response, Status};
 
 use crate::application::list_branches;
 use crate::engine_thread::handle::Connection;
 use crate::error::call_error_with;
-use crate::schema::admin::v1 as pb;
 use crate::services::admin::{AdminService, Place, passed_on};
 use crate::services::server_trait::{apply, grpc_service};
 use crate::services::status;

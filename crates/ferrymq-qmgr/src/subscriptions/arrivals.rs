@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use ferrymq_engine::{Failure, TopicReply, TopicRequest};
+use ferrymq_proto::member_v1::topic_call::Question;
 use ferrymq_types::{QueueManagerName, ReasonCode};
 use futures::future::join_all;
 use tokio::time::{sleep, timeout};
 
 use super::ask;
-use super::calls::{ANSWER_MAX, Question, call};
+use super::calls::{ANSWER_MAX, call};
 use crate::homes::Homes;
 
 /// How often a member looks for ended subscriptions.
@@ -48,13 +49,9 @@ pub(crate) async fn forget_ended(homes: &Homes) {
 
 /// Waits for the publications that other members have accepted. 9023 names a member that may still hold some.
 pub(crate) async fn check_arrived(homes: &Homes) -> Result<(), Failure> {
-    let mut asked = Vec::new();
-    if homes.table().is_some() {
-        let objects = homes.handle().objects();
-        for peer in objects.uniform_peers() {
-            asked.push(check_member(homes, peer.queue_manager.clone()));
-        }
-    }
+    let objects = homes.handle().objects();
+    let peers = objects.uniform_peers();
+    let asked = Vec::from_iter(peers.map(|it| check_member(homes, it.queue_manager.clone())));
     join_all(asked).await.into_iter().collect()
 }
 

@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use ferrymq_engine::{Failure, Request, TopicRequest};
+use ferrymq_proto::member_v1::topic_call::Question;
+use ferrymq_proto::member_v1::{Clear, Rows, TopicAnswer, TopicCall};
 use ferrymq_proto::storage::StoredRow as _;
 use ferrymq_types::{QueueManagerName, QueueRow, ReasonCode, SubscriptionRow};
 use tokio::time::timeout;
@@ -17,80 +19,6 @@ const FLUSH_MAX: Duration = Duration::from_secs(4);
 
 /// How long a subscriber waits for a member that seems to be up.
 pub(super) const ANSWER_MAX: Duration = FLUSH_MAX.saturating_add(Duration::from_secs(1));
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct TopicCall {
-    /// The member that asks.
-    #[prost(string, tag = "1")]
-    from: String,
-    #[prost(oneof = "Question", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11")]
-    question: Option<Question>,
-}
-
-#[derive(Clone, PartialEq, prost::Oneof)]
-pub(super) enum Question {
-    #[prost(message, tag = "2")]
-    Promise(()),
-    /// Stop relying on the caller's promise, and deliver what is on its way there.
-    #[prost(message, tag = "3")]
-    Withdraw(()),
-    /// Send the retained publications that are not in this list, and list your own.
-    #[prost(message, tag = "4")]
-    Exchange(Listed),
-    #[prost(message, tag = "5")]
-    Clear(Clear),
-    #[prost(string, tag = "6")]
-    Find(String),
-    #[prost(string, tag = "7")]
-    CheckRoom(String),
-    #[prost(message, tag = "8")]
-    Adopt(Rows),
-    #[prost(message, tag = "9")]
-    Match(Rows),
-    #[prost(message, tag = "10")]
-    Backlog(repeats::Page),
-    /// Wait for the publications that are on their way to you.
-    #[prost(message, tag = "11")]
-    Arrived(()),
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(super) struct Listed {
-    #[prost(fixed64, repeated, tag = "1")]
-    pub(super) hashes: Vec<u64>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(super) struct Clear {
-    #[prost(string, tag = "1")]
-    pub(super) topic: String,
-    #[prost(string, tag = "2")]
-    pub(super) who: String,
-}
-
-/// A subscription and its managed queue, as the store encodes them.
-#[derive(Clone, PartialEq, prost::Message)]
-pub(super) struct Rows {
-    #[prost(bytes = "vec", tag = "1")]
-    pub(super) subscription: Vec<u8>,
-    #[prost(bytes = "vec", optional, tag = "2")]
-    pub(super) queue: Option<Vec<u8>>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct TopicAnswer {
-    #[prost(fixed64, repeated, tag = "1")]
-    pub(super) hashes: Vec<u64>,
-    /// The managed queue of the subscription, if it has one.
-    #[prost(string, tag = "2")]
-    pub(super) queue: String,
-    /// The caller has every earlier publication of this member.
-    #[prost(bool, tag = "3")]
-    pub(super) is_flushed: bool,
-    /// The rest of a backlog.
-    #[prost(message, optional, tag = "4")]
-    pub(super) next: Option<repeats::Page>,
-}
 
 impl MemberCall for TopicCall {
     const KIND: &'static str = "topics";

@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ferrymq_engine::{Failure, SubscriptionExport, TopicReply, TopicRequest};
+use ferrymq_proto::member_v1::topic_call::Question;
 use ferrymq_types::{HomeChange, HomeKey, HomeState, QueueManagerName, ReasonCode};
 use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
-use super::calls::{Question, call};
+use super::calls::call;
 use super::transfer::{check_movable, detach, disconnect_users, empty_into, rows};
 use super::{ask, check_arrived, find, repeats, retained};
 use crate::engine_thread::handle::Connection;

@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use ferrymq_engine::{Failure, TopicReply, TopicRequest, hears_cluster, spans_cluster};
 use ferrymq_objects::SubscriptionTerms;
+use ferrymq_proto::member_v1::topic_call::Question;
 use ferrymq_types::{QueueManagerName, ReasonCode};
 use futures::future::join_all;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::error;
 
-use super::calls::{ANSWER_MAX, Question, call};
+use super::calls::{ANSWER_MAX, call};
 use super::{ask, retained};
 use crate::engine_thread::handle::{Connection, unexpected};
 use crate::homes::Homes;
@@ -117,7 +118,7 @@ pub(crate) async fn catch_up(homes: &Homes) -> Result<CaughtUp, Failure> {
     let lagging = members.find(|it| !flushed.contains(it) || unexchanged.contains(it));
     Ok(CaughtUp {
         engine,
-        lagging: homes.table().and(lagging.cloned()),
+        lagging: lagging.cloned(),
     })
 }
 

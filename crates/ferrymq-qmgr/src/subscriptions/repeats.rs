@@ -9,12 +9,14 @@ use std::time::Duration;
 use ferrymq_engine::{
     Browse, BrowseStep, Browsed, Cursor, Failure, Reply, Request, SubscriptionExport,
 };
+use ferrymq_proto::member_v1::Page;
+use ferrymq_proto::member_v1::topic_call::Question;
 use ferrymq_types::amqp::JmsView;
 use ferrymq_types::{Message, Priority, QueueManagerName, QueueName, ReasonCode, Sequence};
 use tokio::time::Instant;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use super::calls::{Question, call};
+use super::calls::call;
 use crate::engine_thread::handle::{Connection, unexpected};
 use crate::homes::Homes;
 
@@ -23,20 +25,6 @@ const PAGE_TIME: Duration = Duration::from_secs(3);
 
 /// The messages at the home among which a merge looks for repeats. It bounds the memory.
 const COMPARED_MAX: usize = 1_000_000;
-
-/// Asks for the fingerprints of the messages after a cursor.
-#[derive(Clone, PartialEq, prost::Message)]
-pub(super) struct Page {
-    #[prost(string, tag = "1")]
-    queue: String,
-    /// The id of the caller's subscription.
-    #[prost(bytes = "vec", tag = "2")]
-    caller: Vec<u8>,
-    #[prost(uint32, tag = "3")]
-    priority: u32,
-    #[prost(uint64, optional, tag = "4")]
-    sequence: Option<u64>,
-}
 
 /// A hash of what all copies of a publication share, and one that adds the ids which a subscription may replace.
 fn fingerprints(message: &Message, here: &QueueManagerName) -> [u64; 2] {

@@ -5,11 +5,13 @@ use std::time::Duration;
 
 use ferrymq_engine::{Failure, TopicReply, TopicRequest};
 use ferrymq_objects::TopicTree;
+use ferrymq_proto::member_v1::topic_call::Question;
+use ferrymq_proto::member_v1::{Clear, Listed};
 use ferrymq_types::{QueueManagerName, ReasonCode};
 use futures::future::join_all;
 use tokio::time::timeout;
 
-use super::calls::{Clear, Listed, Question, call};
+use super::calls::call;
 use super::{ask, ask_hashes, flush};
 use crate::engine_thread::handle::{Connection, unexpected};
 use crate::homes::Homes;

@@ -5,11 +5,13 @@ use std::time::Duration;
 
 use ferrymq_engine::{ClientRequest, Failure, Reply, Request, SubscriptionExport, TopicRequest};
 use ferrymq_objects::{Action, DeleteKind, KeptKind, KeptName, ObjectKind};
+use ferrymq_proto::member_v1::Rows;
+use ferrymq_proto::member_v1::topic_call::Question;
 use ferrymq_proto::storage::StoredRow as _;
 use ferrymq_types::{HomeKey, QueueManagerName, QueueName, QueueRow, ReasonCode, mqrccf};
 use tokio::time::sleep;
 
-use super::calls::{Question, Rows, call};
+use super::calls::call;
 use super::{ask, ask_subscription, find, retained};
 use crate::engine_thread::handle::{Connection, QueueManagerHandle, unexpected};
 use crate::homes::Homes;
@@ -60,7 +62,7 @@ pub(super) async fn check_movable(
         HomeKey::Subscription(name.to_owned()),
         |failure: Failure| failure.reason.to_string(),
     );
-    let table = homes.table().ok_or("confirm the upgrade first")?;
+    let table = homes.table().unwrap_or_default();
     let is_moving = table
         .get(&key)
         .is_some_and(|home| home.successor().is_some());

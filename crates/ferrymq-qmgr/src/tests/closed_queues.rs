@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use ferrymq_proto::admin_v1::{ChangeStep, PrepareChangeRequest};
 use ferrymq_types::ReasonCode;
 use tokio_util::sync::CancellationToken;
 
@@ -10,7 +11,6 @@ use crate::application::Call;
 use crate::commands::plan::{Failure, PlanCall};
 use crate::commands::{self, members};
 use crate::queue_managers::{LocalQueueManager, closed_objects};
-use crate::schema::admin::v1::{ChangeStep, PrepareChangeRequest};
 
 fn first_member(rig: &Rig) -> LocalQueueManager {
     rig.server().queue_managers().all_local().remove(0)

@@ -14,7 +14,6 @@ use crate::channels::Partner;
 use crate::commands;
 use crate::commands::plan::{Failure, PlanCall};
 use crate::queue_managers::{LocalQueueManager, supervisor};
-use crate::schema::admin::v1::{ChangeStep, PrepareChangeRequest};
 
 fn member(rig: &Rig, name: &str) -> LocalQueueManager {
     let name = QueueManagerName::new(name).unwrap();
@@ -224,37 +223,6 @@ async fn a_sender_that_cannot_be_closed_on_one_member_stays_open_on_all() {
         .await;
     }
     define(&rig, "QM1", "DELETE CHANNEL(C)").await;
-    rig.stop().await;
-}
-
-#[tokio::test]
-async fn regression_a_member_that_closes_no_sender_may_not_delete_one() {
-    let (definition, _partner) = sender("C", "SDR", "X");
-    let rig = Rig::uniform(&definition).await;
-    let name = QueueManagerName::new("QM1").unwrap();
-    // Release 0.2.0 sends no holder.
-    for (step, channel, holder, wanted) in [
-        (
-            ChangeStep::CheckUnused,
-            "C",
-            0,
-            Err(ReasonCode::NODES_TOO_OLD),
-        ),
-        (ChangeStep::CheckUnused, "C", 7, Ok(())),
-        (ChangeStep::CheckSender, "C", 7, Ok(())),
-        (ChangeStep::CheckUnused, "ALICE", 0, Ok(())),
-    ] {
-        let request = PrepareChangeRequest {
-            step: step.into(),
-            object: channel.to_owned(),
-            holder,
-            ..PrepareChangeRequest::default()
-        };
-        assert_eq!(
-            commands::members::run_step(rig.server(), &name, &request).await,
-            wanted
-        );
-    }
     rig.stop().await;
 }
 

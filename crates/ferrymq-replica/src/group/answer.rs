@@ -17,15 +17,13 @@ use crate::types::log_id_to_proto;
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Answer {
     pub(super) description: pb::DescribeResponse,
-    /// `None` from a release that has only the description.
-    pub(super) state: Option<pb::ReplicaState>,
+    pub(super) state: pb::ReplicaState,
 }
 
 impl Answer {
     /// The group as the node sees it.
     pub(super) fn status(&self) -> GroupStatus {
-        let details = self.state.as_ref().map(|state| &state.members[..]);
-        GroupStatus::of(&self.description, details.unwrap_or_default())
+        GroupStatus::of(&self.description, &self.state.members)
     }
 
     /// A replica is sick if its disk is full or slow, and reports a full one first.
@@ -47,7 +45,7 @@ impl From<pb::InspectResponse> for Answer {
     fn from(response: pb::InspectResponse) -> Self {
         Self {
             description: response.description.unwrap_or_default(),
-            state: response.state,
+            state: response.state.unwrap_or_default(),
         }
     }
 }

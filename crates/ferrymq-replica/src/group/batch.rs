@@ -4,13 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::{Instant, sleep, timeout};
-use tonic::{Code, Request, Response, Status, Streaming};
+use tokio::time::{sleep, timeout};
+use tonic::{Request, Response, Status, Streaming};
 
 use ferrymq_proto::replica_v1 as pb;
 use ferrymq_proto::replica_v1::batch_service_client::BatchServiceClient;
 
-use super::heartbeat::LastTime;
 use super::link::Link;
 use super::wire::{Address, MESSAGE_BYTES_MAX};
 use crate::platform::Channel;
@@ -19,13 +18,11 @@ use crate::platform::Channel;
 pub(super) const BATCH_CALLS_MAX: usize = 512;
 /// How long the first call waits for the others of its beat.
 const GATHER: Duration = Duration::from_millis(1);
-/// How long a node of a release without batches gets single calls, before a batch is tried again.
-const SINGLE_CALLS: Duration = Duration::from_secs(10);
 /// The connection is closed after one to two times this long without a call.
 const IDLE: Duration = Duration::from_secs(5);
 
-/// `None` if the node takes no batches. The error is a sentence for operators.
-type Outcome = Result<Option<pb::batch_answer::Response>, String>;
+/// The error is a sentence for operators.
+type Outcome = Result<pb::batch_answer::Response, String>;
 
 #[derive(Debug)]
 struct Queued {
@@ -39,32 +36,24 @@ pub(super) struct Control {
     pub(super) link: Arc<Link>,
     /// Bounded by the callers: each has one call at a time, and gives it up only after a timeout.
     queue: mpsc::UnboundedSender<Queued>,
-    last_unsupported: Arc<LastTime>,
 }
 
 impl Control {
     /// Its task ends when it is dropped.
     pub(super) fn start(link: Link) -> Self {
         let (queue, queued) = mpsc::unbounded_channel();
-        let (link, last_unsupported) = (Arc::new(link), Arc::<LastTime>::default());
-        tokio::spawn(gather(link.clone(), last_unsupported.clone(), queued));
-        Self {
-            link,
-            queue,
-            last_unsupported,
-        }
+        let link = Arc::new(link);
+        tokio::spawn(gather(link.clone(), queued));
+        Self { link, queue }
     }
 
-    /// Makes a call as part of the next batch. After `Ok(None)`, the caller makes it as a single call.
+    /// Makes a call as part of the next batch.
     pub(super) async fn batched(
         &self,
         address: &Address,
         time: Duration,
         request: pb::batch_call::Request,
     ) -> Outcome {
-        if self.last_unsupported.is_within(SINGLE_CALLS) {
-            return Ok(None);
-        }
         let call = pb::BatchCall {
             qmgr: address.qmgr.clone(),
             replica: address.replica,
@@ -74,7 +63,7 @@ impl Control {
         let (outcome, answered) = oneshot::channel();
         drop(self.queue.send(Queued { call, outcome }));
         match timeout(time, answered).await {
-            Ok(Ok(Ok(Some(pb::batch_answer::Response::Refusal(why))))) => Err(why),
+            Ok(Ok(Ok(pb::batch_answer::Response::Refusal(why)))) => Err(why),
             Ok(Ok(outcome)) => outcome,
             Ok(Err(_)) => Err("the node left the call unanswered".to_owned()),
             Err(_) => Err(self.link.timed_out(time)),
@@ -82,11 +71,7 @@ impl Control {
     }
 }
 
-async fn gather(
-    link: Arc<Link>,
-    last_unsupported: Arc<LastTime>,
-    mut queued: mpsc::UnboundedReceiver<Queued>,
-) {
+async fn gather(link: Arc<Link>, mut queued: mpsc::UnboundedReceiver<Queued>) {
     loop {
         let mut batch = match timeout(IDLE, queued.recv()).await {
             Ok(Some(first)) => vec![first],
@@ -98,12 +83,12 @@ async fn gather(
         };
         sleep(GATHER).await;
         batch.extend(std::iter::from_fn(|| queued.try_recv().ok()).take(BATCH_CALLS_MAX - 1));
-        tokio::spawn(send(link.clone(), last_unsupported.clone(), batch));
+        tokio::spawn(send(link.clone(), batch));
     }
 }
 
 /// Ends when every call is answered, or given up by its caller.
-async fn send(link: Arc<Link>, last_unsupported: Arc<LastTime>, batch: Vec<Queued>) {
+async fn send(link: Arc<Link>, batch: Vec<Queued>) {
     let batch = batch.into_iter().map(|it| (it.call, Some(it.outcome)));
     let (calls, mut waiting): (Vec<_>, Vec<_>) = batch.unzip();
     let opening = link.call_node(pb::RunBatchRequest { calls }, run_batch);
@@ -112,8 +97,8 @@ async fn send(link: Arc<Link>, last_unsupported: Arc<LastTime>, batch: Vec<Queue
         opened = Box::pin(opening) => opened,
         () = given_up(&mut waiting) => return,
     };
-    let rest = match opened {
-        Ok(Some(mut responses)) => loop {
+    let problem = match opened {
+        Ok(mut responses) => loop {
             let response = tokio::select! {
                 biased;
                 response = responses.message() => response,
@@ -124,17 +109,13 @@ async fn send(link: Arc<Link>, last_unsupported: Arc<LastTime>, batch: Vec<Queue
             match response {
                 Ok(Some(response)) => pass_on(response, &mut waiting),
                 Ok(None) => return,
-                Err(status) => break Err(link.failed(&status)),
+                Err(status) => break link.failed(&status),
             }
         },
-        Ok(None) => {
-            last_unsupported.set(Instant::now());
-            Ok(None)
-        }
-        Err(problem) => Err(problem),
+        Err(problem) => problem,
     };
     for outcome in waiting.into_iter().flatten() {
-        drop(outcome.send(rest.clone()));
+        drop(outcome.send(Err(problem.clone())));
     }
 }
 
@@ -151,9 +132,9 @@ fn pass_on(response: pb::RunBatchResponse, waiting: &mut Waiting) {
     for answer in response.answers {
         let index = usize::try_from(answer.call).unwrap_or(usize::MAX);
         if let Some(outcome) = waiting.get_mut(index).and_then(Option::take)
-            && answer.response.is_some()
+            && let Some(response) = answer.response
         {
-            drop(outcome.send(Ok(answer.response)));
+            drop(outcome.send(Ok(response)));
         }
     }
 }
@@ -161,10 +142,7 @@ fn pass_on(response: pb::RunBatchResponse, waiting: &mut Waiting) {
 async fn run_batch(
     channel: Channel,
     request: Request<pb::RunBatchRequest>,
-) -> Result<Response<Option<Streaming<pb::RunBatchResponse>>>, Status> {
+) -> Result<Response<Streaming<pb::RunBatchResponse>>, Status> {
     let mut client = BatchServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
-    match client.run_batch(request).await {
-        Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
-        response => Ok(response?.map(Some)),
-    }
+    client.run_batch(request).await
 }

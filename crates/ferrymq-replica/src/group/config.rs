@@ -18,7 +18,6 @@ pub const ELECTION_TIMEOUT_RANGE: RangeInclusive<Duration> =
 
 /// What a replica is started with.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct ReplicaConfig {
     /// The queue manager's name.
     pub qmgr: String,

@@ -9,7 +9,6 @@ use super::config::ELECTION_TIMEOUT_RANGE;
 
 /// An operation on a replica failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum ReplicaError {
     /// The election timeout is out of range.
     #[error(

@@ -10,7 +10,7 @@ use futures::FutureExt as _;
 use futures::future::{BoxFuture, Shared};
 use tokio::time::Instant;
 use tonic::metadata::MetadataMap;
-use tonic::{Code, Extensions, Request, Response, Status};
+use tonic::{Extensions, Request, Response, Status};
 
 use ferrymq_metadata::{Connecting, Metadata, with_cause};
 use ferrymq_proto::replica_v1 as pb;
@@ -173,9 +173,6 @@ impl Link {
                 self.reset();
                 format!("connection lost: {}", with_cause(cause))
             }
-            None if status.code() == Code::Unimplemented => {
-                "the node runs a release without replication: upgrade it".to_owned()
-            }
             None => status.message().to_owned(),
         }
     }
@@ -253,9 +250,8 @@ impl Links {
         let ask = async |timeout| {
             let call = pb::batch_call::Request::Inspect(request);
             match control.batched(&address, timeout, call).await? {
-                Some(pb::batch_answer::Response::Inspect(response)) => Ok(response.into()),
-                Some(_) => Err("the response has no description".to_owned()),
-                None => Box::pin(control.link.call(&address, timeout, request, inspect)).await,
+                pb::batch_answer::Response::Inspect(response) => Ok(response.into()),
+                _ => Err("the response has no description".to_owned()),
             }
         };
         // The node may have restarted since the connection was last used. The failed call drops that connection.
@@ -267,23 +263,5 @@ impl Links {
             return ask(left).await;
         }
         answer
-    }
-}
-
-/// Falls back to the call that older releases have.
-async fn inspect(
-    mut client: ReplicaServiceClient<Channel>,
-    request: Request<pb::InspectRequest>,
-) -> Result<Response<Answer>, Status> {
-    let headers = request.metadata().clone();
-    match client.inspect(request).await {
-        Err(status) if status.code() == Code::Unimplemented => {
-            let request = Request::from_parts(headers, Extensions::new(), pb::DescribeRequest {});
-            Ok(client.describe(request).await?.map(|description| Answer {
-                description,
-                state: None,
-            }))
-        }
-        response => Ok(response?.map(Answer::from)),
     }
 }

@@ -238,13 +238,10 @@ impl Monitor<'_> {
 
 fn compare_checksums(replica: &Replica, node: u64, answer: &Answer) {
     let (local, other) = (replica.local(), &answer.description);
-    let Some(state) = answer
-        .state
-        .as_ref()
-        .filter(|_| other.group == local.group.get() && other.group != 0)
-    else {
+    if other.group != local.group.get() || other.group == 0 {
         return;
-    };
+    }
+    let state = &answer.state;
     let compare = |checksum: Option<pb::Checksum>| {
         Some((
             checksum?.end,

@@ -103,18 +103,14 @@ impl Peer {
         };
         let timeout = self.local.config.stall_max();
         // Replies wait for the heartbeats of a busy group, so those do not wait for a batch.
-        let batched = if self.local.last_proof.is_within(BUSY_AFTER_PROOF) {
-            None
+        let response = if self.local.last_proof.is_within(BUSY_AFTER_PROOF) {
+            let call = call!(self.control.link, heartbeat(message), timeout);
+            call.await?.response
         } else {
-            let call = pb::batch_call::Request::Heartbeat(message.clone());
-            self.control.batched(&self.address, timeout, call).await?
-        };
-        let response = match batched {
-            Some(pb::batch_answer::Response::Heartbeat(response)) => response.response,
-            Some(_) => None,
-            None => {
-                let call = call!(self.control.link, heartbeat(message), timeout);
-                call.await?.response
+            let call = pb::batch_call::Request::Heartbeat(message);
+            match self.control.batched(&self.address, timeout, call).await? {
+                pb::batch_answer::Response::Heartbeat(response) => response.response,
+                _ => None,
             }
         };
         let result = appended_from_proto(response)?;

@@ -86,15 +86,13 @@ fn in_recovery() -> Status {
 }
 
 /// The voters' nodes by replica id, and the answer as the voter's rules need it.
-fn report(answer: &Answer) -> Option<(BTreeMap<u64, u64>, Report)> {
-    let state = answer.state.as_ref()?;
+fn report(answer: &Answer) -> (BTreeMap<u64, u64>, Report) {
+    let state = &answer.state;
     let voters: BTreeMap<u64, u64> = state.voters.clone().into_iter().collect();
     let last = state.last.map(|id| LogPoint::new(id.term, id.index));
     let ids = voters.keys().copied().collect();
-    Some((
-        voters,
-        Report::new(answer.description.term, last, state.leads, ids),
-    ))
+    let report = Report::new(answer.description.term, last, state.leads, ids);
+    (voters, report)
 }
 
 /// Follows the recovery of one replica.
@@ -140,9 +138,8 @@ impl Recovery {
             if answer.as_ref().is_err_and(|refusal| refusal == UNUSABLE) {
                 answered.insert(*node);
             }
-            if let Ok(answer) = answer
-                && let Some((their_voters, report)) = report(answer)
-            {
+            if let Ok(answer) = answer {
+                let (their_voters, report) = report(answer);
                 nodes.extend(their_voters);
                 answered.insert(*node);
                 let groups = [local.group.get(), answer.description.group];

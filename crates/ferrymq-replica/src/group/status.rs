@@ -9,7 +9,6 @@ use super::answer::Answer;
 
 /// The state of a group. Followers show what the leader last reported.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct GroupStatus {
     /// The node whose view this is.
     pub node: u64,
@@ -27,7 +26,6 @@ pub struct GroupStatus {
 
 /// The state of one replica.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct MemberStatus {
     /// The id of its node.
     pub node: u64,
@@ -67,7 +65,6 @@ pub(super) struct SpaceProblem {
 
 /// How current the copy of one replica is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct CopyStatus {
     /// It has not received the queue manager's contents yet.
     pub is_empty: bool,

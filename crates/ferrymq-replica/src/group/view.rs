@@ -96,14 +96,13 @@ impl<'a> View<'a> {
                 && self.is_verified(replica))
     }
 
-    /// Whether its checksum is this replica's, and it has lost nothing. A release without checksums is believed.
+    /// Whether its checksum is this replica's, and it has lost nothing.
     fn is_verified(&self, replica: u64) -> bool {
         let local = self.replica.local();
         local.contacts.rejection(replica).is_none()
             && self.answer_of(replica).is_some_and(|answer| {
-                answer.state.is_none()
-                    || (local.agreement.is_equal(replica)
-                        && answer.own().copy.is_some_and(|copy| !copy.is_recovering))
+                local.agreement.is_equal(replica)
+                    && answer.own().copy.is_some_and(|copy| !copy.is_recovering)
             })
     }
 
@@ -126,7 +125,7 @@ impl<'a> View<'a> {
         let local = self.replica.local();
         self.polled.iter().find_map(|(node, answer)| {
             let answer = answer.as_ref().ok().filter(|answer| answer.description.group == local.group.get())?;
-            let state = answer.state.as_ref()?;
+            let state = &answer.state;
             if local.agreement.is_outvoted_by(answer.description.replica, state.confirmed_end) {
                 let node = local.names.of(*node);
                 return Some(format!("the checksum of its applied entries is not that of node {node}, which a majority confirms"));
@@ -136,7 +135,6 @@ impl<'a> View<'a> {
     }
 
     pub(super) fn is_catching_up(&self, replica: u64) -> bool {
-        // Not by heartbeats: an older release does not acknowledge them while it installs a snapshot.
         self.answer_of(replica).is_some()
             && self.members().get_node(&replica).is_some()
             && self.leads()

@@ -81,7 +81,6 @@ impl ReplicaOptions {
 
 /// What is wrong with a replica's store, in words for the operator.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct StoreHealth {
     /// The disk or the journal is full, and puts must be refused.
     pub problem: Option<String>,

@@ -122,14 +122,9 @@ pub(crate) async fn run(invocation: &mut Invocation, args: &AccountArgs) -> Resu
         output.table(HEADING, &rows)?;
     }
     output.flush()?;
-    // A node of an older release does not answer this; the entries stand without it.
-    if output.is_text()
-        && let Ok(log) = connected
-            .client
-            .dlq()
-            .describe_log(&connected.queue_manager())
-            .await
-    {
+    if output.is_text() {
+        let dlq = connected.client.dlq();
+        let log = dlq.describe_log(&connected.queue_manager()).await?;
         output.remark(&reach(&log));
     }
     Ok(())

@@ -62,7 +62,7 @@ async fn explain(invocation: &mut Invocation, args: ExplainArgs) -> Result<(), F
         ),
         None => (command.set("OBJTYPE", "QMGR"), "QMGR".to_owned()),
     };
-    // Older nodes have no users, and callers without a role may not list them.
+    // Callers without a role may not list the users.
     let users = connected
         .client
         .auth()

@@ -290,7 +290,7 @@ async fn create_for_cluster(invocation: &mut Invocation, directory: &str) -> Res
             bytes,
         });
     }
-    let paused_ms = u64::try_from(made.paused.as_millis()).unwrap_or(u64::MAX);
+    let paused_ms = made.paused_ms;
     let summary = format!(
         "complete: a consistent cut of all queue managers in {}; channels paused for {paused_ms} ms",
         plural(parts.len(), "part")

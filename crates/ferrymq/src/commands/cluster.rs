@@ -2,7 +2,6 @@
 
 pub(super) mod health;
 mod log_level;
-mod lost_access;
 mod placement;
 mod recover;
 mod repair;

@@ -10,7 +10,6 @@ use serde::Serialize;
 use crate::commands::sugar::{attribute, display_at, value};
 use crate::output::plural;
 
-/// Names no `HOLD` keyword, so that an older node accepts it too.
 const BACKLOGS: &str = "DISPLAY QSTATUS(*) WHERE(CURDEPTH GT 0) ALL";
 /// A hold must last this long, so that a channel that is just starting does not count.
 pub(super) const CONFIRM_AFTER: Duration = Duration::from_millis(500);

@@ -15,7 +15,7 @@ use crate::invocation::{Connected, Invocation};
 /// The command is done by then, so it does not wait long for a member's depth.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The queue manager's name, and its uniform cluster with only the other members, if there are any. It fails on an older node.
+/// The queue manager's name, and its uniform cluster with only the other members, if there are any.
 pub(super) async fn others(
     connected: &Connected,
 ) -> Result<Option<(String, UniformCluster)>, Failure> {

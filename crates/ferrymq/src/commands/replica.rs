@@ -191,22 +191,12 @@ async fn recover(
     let recovered = replication
         .recover_from_copy(name.as_str(), node, discard_later_data)
         .await?;
-    let source = recovered.source.as_ref();
-    let warnings = match source {
-        Some(source) => Vec::from_iter(
-            recovered
-                .others
-                .iter()
-                .filter_map(|other| copies::warning(source, other)),
-        ),
-        None => {
-            vec!["the copies were not compared, because a node runs an older release".to_owned()]
-        }
-    };
-    for warning in warnings {
+    let source = &recovered.source.unwrap_or_default();
+    let others = recovered.others.iter();
+    for warning in others.filter_map(|other| copies::warning(source, other)) {
         invocation.output.remark(&format!("warning: {warning}"));
     }
-    let end = source.and_then(copies::end).map(|end| format!(" at {end}"));
+    let end = copies::end(source).map(|end| format!(" at {end}"));
     let text = format!(
         "{name} continues from the copy on {node}{}; check its latest messages against your applications' records",
         end.unwrap_or_default()
@@ -214,6 +204,6 @@ async fn recover(
     let others = Vec::from_iter(recovered.others.iter().map(copies::document));
     invocation.output.answer(
         &text,
-        &json!({"qmgr": name.as_str(), "active": node, "source": source.map(copies::document), "others": others}),
+        &json!({"qmgr": name.as_str(), "active": node, "source": copies::document(source), "others": others}),
     )
 }

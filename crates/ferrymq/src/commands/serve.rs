@@ -58,7 +58,7 @@ impl From<RunError> for Failure {
 pub(crate) async fn run(invocation: &mut Invocation, args: ServeArgs) -> Result<(), Failure> {
     let config = NodeConfig::load(&args.config)?;
     if args.check {
-        let warnings = ferrymq_qmgr::check_with_warnings(&config)?;
+        let warnings = ferrymq_qmgr::check(&config)?;
         return if invocation.output.is_text() {
             for warning in &warnings {
                 invocation.output.remark(&format!("warning: {warning}"));

@@ -1,6 +1,7 @@
 //! `ferrymq xa`: the XA branches of a queue manager.
 
-use ferrymq_client::{BranchAction, XaBranch};
+use ferrymq_client::BranchAction;
+use ferrymq_client::admin_wire::XaBranch;
 use serde_json::json;
 
 use super::dlq::span;
@@ -44,11 +45,10 @@ async fn list(invocation: &mut Invocation) -> Result<(), Failure> {
         .admin()
         .xa_branches(&connected.queue_manager())
         .await?;
-    let millis = |it: &XaBranch| u64::try_from(it.age.as_millis()).unwrap_or(u64::MAX);
     if !invocation.output.is_text() {
         let document = |it: &XaBranch| {
             json!({
-                "xid": it.xid, "state": it.state, "age_ms": millis(it), "puts": it.puts, "gets": it.gets,
+                "xid": it.xid, "state": it.state, "age_ms": it.age_ms, "puts": it.puts, "gets": it.gets,
                 "user": it.user, "application": it.application,
             })
         };
@@ -58,7 +58,7 @@ async fn list(invocation: &mut Invocation) -> Result<(), Failure> {
     }
     let row = |it: XaBranch| {
         vec![
-            span(it.age.as_secs()),
+            span(it.age_ms / 1000),
             it.state,
             it.puts.to_string(),
             it.gets.to_string(),

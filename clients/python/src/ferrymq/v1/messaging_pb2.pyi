@@ -984,16 +984,18 @@ class GetUnitOfWorkResponse(_message.Message):
     def __init__(self, state: _Optional[_Union[UnitOfWorkState, str]] = ..., message_id: _Optional[bytes] = ..., open: bool = ...) -> None: ...
 
 class ResolveUnitOfWorkRequest(_message.Message):
-    __slots__ = ("queue_manager", "unit_of_work_id", "age_ms", "queue_manager_id")
+    __slots__ = ("queue_manager", "unit_of_work_id", "age_ms", "queue_manager_id", "put")
     QUEUE_MANAGER_FIELD_NUMBER: _ClassVar[int]
     UNIT_OF_WORK_ID_FIELD_NUMBER: _ClassVar[int]
     AGE_MS_FIELD_NUMBER: _ClassVar[int]
     QUEUE_MANAGER_ID_FIELD_NUMBER: _ClassVar[int]
+    PUT_FIELD_NUMBER: _ClassVar[int]
     queue_manager: str
     unit_of_work_id: bytes
     age_ms: int
     queue_manager_id: str
-    def __init__(self, queue_manager: _Optional[str] = ..., unit_of_work_id: _Optional[bytes] = ..., age_ms: _Optional[int] = ..., queue_manager_id: _Optional[str] = ...) -> None: ...
+    put: PutRequest
+    def __init__(self, queue_manager: _Optional[str] = ..., unit_of_work_id: _Optional[bytes] = ..., age_ms: _Optional[int] = ..., queue_manager_id: _Optional[str] = ..., put: _Optional[_Union[PutRequest, _Mapping]] = ...) -> None: ...
 
 class ResolveUnitOfWorkResponse(_message.Message):
     __slots__ = ("state", "message_id")

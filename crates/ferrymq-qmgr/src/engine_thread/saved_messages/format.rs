@@ -6,7 +6,6 @@
 use std::io::{self, BufRead, Read as _};
 
 use bytes::{Buf as _, Bytes};
-use ferrymq_objects::Command;
 use ferrymq_proto::storage::StoredRow as _;
 use ferrymq_types::{MESSAGE_LENGTH_MAX, MessageRow, ObjectId, Position, Sequence};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -17,7 +16,7 @@ const REPEATED: u64 = 2;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Format {
-    /// That of release 0.2.0. A header has the queue, sequence, backout count, row length and body length. Every body is [`Body::Own`].
+    /// That of release 0.2.0, which is only read. A header has the queue, sequence, backout count, row length and body length. Every body is [`Body::Own`].
     Plain,
     /// The file begins with a signature, and a header goes on with the kind and the number of its [`Body`].
     SharedBodies,
@@ -42,15 +41,6 @@ pub(super) struct Record {
 }
 
 impl Format {
-    /// The newest format that every node of the cluster reads.
-    pub(super) const fn of(command_version: u32) -> Self {
-        if command_version >= Command::VERSION_OF_STORE_REVISION_1 {
-            Self::SharedBodies
-        } else {
-            Self::Plain
-        }
-    }
-
     /// The first bytes of a file.
     pub(super) const fn signature(self) -> &'static [u8] {
         match self {
@@ -78,7 +68,7 @@ impl Format {
         }
     }
 
-    pub(super) fn encode(self, record: &Record, position: Position) -> Vec<u8> {
+    pub(super) fn encode(record: &Record, position: Position) -> Vec<u8> {
         let (kind, number, body) = match &record.body {
             Body::Own(body) => (OWN, 0, &body[..]),
             Body::Shared(number, body) => (SHARED, *number, &body[..]),
@@ -95,7 +85,6 @@ impl Format {
             number,
         ];
         let mut bytes = header.map(u64::to_le_bytes).concat();
-        bytes.truncate(self.header_bytes());
         bytes.reserve_exact(row.len() + body.len() + size_of::<u64>());
         bytes.extend_from_slice(&row);
         bytes.extend_from_slice(body);
@@ -160,17 +149,16 @@ mod tests {
         Ok(record)
     }
 
-    fn write(command_version: u32, record: &Record) -> Vec<u8> {
-        let format = Format::of(command_version);
-        [format.signature(), &format.encode(record, Position::ZERO)].concat()
+    fn write(record: &Record) -> Vec<u8> {
+        let signature = Format::SharedBodies.signature();
+        [signature, &Format::encode(record, Position::ZERO)].concat()
     }
 
     #[test]
-    fn the_released_format_is_read_and_is_written_until_all_nodes_are_upgraded() {
+    fn the_released_format_is_read() {
         let file = hex::decode(RELEASED).unwrap();
         let record = read_only_record(&file, Position::ZERO).unwrap();
         assert_eq!(record.body, Body::Own("kept".into()));
-        assert_eq!(write(12, &record), file);
     }
 
     #[test]
@@ -183,7 +171,7 @@ mod tests {
             Body::Repeated(7),
         ] {
             record.body = body;
-            let file = write(13, &record);
+            let file = write(&record);
             assert_eq!(read_only_record(&file, Position::ZERO).unwrap(), record);
             read_only_record(&file, Position::ZERO.next()).unwrap_err();
         }

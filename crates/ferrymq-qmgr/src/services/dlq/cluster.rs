@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_objects::QueueManager;
+use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::status::CallError;
 use ferrymq_types::{QueueName, ReasonCode};
 use futures::stream::BoxStream;
@@ -18,7 +19,6 @@ use super::failover::{Run, sum};
 use super::pause::Pause;
 use super::{MoveStream, asked};
 use crate::error::call_error_with;
-use crate::schema::admin::v1 as pb;
 use crate::services::admin::AdminService;
 use crate::services::status;
 

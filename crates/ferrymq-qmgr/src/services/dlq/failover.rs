@@ -22,17 +22,14 @@ use crate::services::admin::{AdminService, Place, passed_on};
 const PATIENCE: Duration = Duration::from_secs(120);
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Starts an authorised move. `None` if the active replica's release cannot continue moves.
+/// Starts an authorised move.
 pub(super) async fn start(
     service: &AdminService,
     request: &pb::MoveMessagesRequest,
     who: &str,
-) -> Result<Option<MoveStream>, Status> {
-    match Run::prepare(service, request, who).await {
-        Ok(run) => Ok(Some(Box::pin(futures::stream::try_unfold(run, Run::next)))),
-        Err(status) if status.code() == Code::Unimplemented => Ok(None),
-        Err(status) => Err(status),
-    }
+) -> Result<MoveStream, Status> {
+    let run = Run::prepare(service, request, who).await?;
+    Ok(Box::pin(futures::stream::try_unfold(run, Run::next)))
 }
 
 /// Replaces the text of a transport error in a forwarded move that cannot continue.

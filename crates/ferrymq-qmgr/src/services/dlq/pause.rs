@@ -9,56 +9,27 @@ use ferrymq_engine::{
 };
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::admin_v1::move_messages_request::To;
+use ferrymq_proto::member_v1::pause_call::Step;
+use ferrymq_proto::member_v1::{Names, PauseCall};
 use ferrymq_types::{QueueManagerName, QueueName, Sequence};
 use tokio::time::{Instant, timeout_at};
 
 use super::{ask, asked};
-use crate::engine_thread::handle::{Connection, QueueManagerHandle, unexpected};
+use crate::engine_thread::handle::{Connection, unexpected};
+use crate::homes::{Answer, Homes};
 use crate::replication::{MemberCall, Replication};
 
 /// A blocked channel must not prevent a purge, which may be its remedy.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(3);
-
-#[derive(prost::Message)]
-pub(crate) struct PauseCall {
-    #[prost(string, repeated, tag = "1")]
-    queues: Vec<String>,
-    #[prost(oneof = "Step", tags = "2, 3, 4, 5, 6")]
-    step: Option<Step>,
-}
-
-#[derive(prost::Oneof)]
-enum Step {
-    /// Lists the queues with dead letters.
-    #[prost(bool, tag = "2")]
-    RetrySources(bool),
-    /// Lists the targets of this operation.
-    #[prost(uint64, tag = "3")]
-    UndoSources(u64),
-    /// Pauses the queues for this operation, and lists those that exist.
-    #[prost(uint64, tag = "4")]
-    Pause(u64),
-    /// Lists the members that do not confirm what is on its way to them.
-    #[prost(bool, tag = "5")]
-    Flush(bool),
-    /// Lists the queues that have messages from other members behind this position.
-    #[prost(uint64, tag = "6")]
-    ArrivedAfter(u64),
-}
-
-#[derive(prost::Message)]
-pub(crate) struct Names {
-    #[prost(string, repeated, tag = "1")]
-    names: Vec<String>,
-}
 
 impl MemberCall for PauseCall {
     const KIND: &'static str = "pause-moves";
     type Reply = Names;
 }
 
-impl PauseCall {
-    pub(crate) async fn answer(self, handle: &QueueManagerHandle) -> Result<Names, Failure> {
+impl Answer for PauseCall {
+    async fn answer(self, homes: &Homes) -> Result<Names, Failure> {
+        let handle = homes.handle();
         let connection = handle.connect();
         let queues = Vec::from_iter(self.queues.iter().filter_map(|it| QueueName::new(it).ok()));
         let request = match self.step.ok_or_else(unexpected)? {

@@ -16,7 +16,6 @@ use ferrymq_types::{
     CorrelationId, MessageId, QueueManagerName, QueueName, ReasonCode, Sequence, Timestamp,
     UnitOfWorkId,
 };
-use tonic::metadata::MetadataMap;
 
 use super::receive_limit::ReceiveLimit;
 use super::{topics, validation};
@@ -220,23 +219,6 @@ pub(super) fn put(request: v1::PutRequest, handle: Option<HandleId>) -> Result<P
             token: unit(&request.unit_of_work_id),
         }),
     })
-}
-
-/// The put that `ResolveUnitOfWork` asks about, if the client has described it.
-pub(super) fn lost_put(metadata: &MetadataMap) -> Result<Option<PutCall>, Failure> {
-    let Some(value) = metadata.get_bin("ferrymq-lost-put-bin") else {
-        return Ok(None);
-    };
-    let decoded = value
-        .to_bytes()
-        .ok()
-        .and_then(|bytes| prost::Message::decode(bytes).ok());
-    let request = decoded.ok_or_else(|| {
-        Failure::from(ReasonCode::OPTIONS_ERROR)
-            .explained("the metadata ferrymq-lost-put-bin must be an encoded PutRequest")
-    })?;
-    // A put with an invalid name has been refused.
-    Ok(put(request, None).ok())
 }
 
 /// A get from `source`, or else from the queue that it names.

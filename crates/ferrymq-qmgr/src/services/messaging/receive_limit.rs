@@ -1,14 +1,12 @@
 //! How much a client can receive. A response that its gRPC library refuses, or chunks that it does not expect, would lose a message.
 
-use axum::extract::OriginalUri;
 use ferrymq_proto::status::CallError;
 use ferrymq_proto::v1;
-use ferrymq_transport::PeerInfo;
 use ferrymq_types::ReasonCode;
 use prost::Message as _;
 use tonic::Request;
 
-use super::{QUEUE_MANAGER_KEY, validation};
+use super::validation;
 use crate::error::call_error_with;
 
 const RECEIVE_MAX_KEY: &str = "ferrymq-receive-max";
@@ -30,8 +28,6 @@ enum Chunks {
     Never,
     /// If the message exceeds one response and the call's `length_max` asks for it all the same.
     OnRequest,
-    /// If the message exceeds one response.
-    IfNeeded,
     /// For all large messages, so that they do not hold up other calls.
     Always,
 }
@@ -44,11 +40,6 @@ pub(super) struct ReceiveLimit {
 }
 
 impl ReceiveLimit {
-    const UNLIMITED: Self = Self {
-        bytes: u32::MAX,
-        chunks: Chunks::IfNeeded,
-    };
-
     /// Reads the request's metadata: 2046 for a value that is not valid.
     pub(super) fn of<T>(request: &Request<T>) -> Result<Self, CallError> {
         let value = |key: &str| {
@@ -72,7 +63,6 @@ impl ReceiveLimit {
         let chunks = match validation::flag(request.metadata(), CHUNKS_KEY)? {
             Some(true) => Chunks::Always,
             Some(false) => Chunks::Never,
-            None if is_first_rust_client(request) => Chunks::IfNeeded,
             None => Chunks::OnRequest,
         };
         Ok(Self { bytes, chunks })
@@ -80,12 +70,9 @@ impl ReceiveLimit {
 
     /// The limit of a unary get, which has no chunks.
     pub(super) const fn for_unary(self) -> Self {
-        match self.chunks {
-            Chunks::IfNeeded => Self::UNLIMITED,
-            Chunks::Never | Chunks::OnRequest | Chunks::Always => Self {
-                chunks: Chunks::OnRequest,
-                ..self
-            },
+        Self {
+            chunks: Chunks::OnRequest,
+            ..self
         }
     }
 
@@ -94,7 +81,7 @@ impl ReceiveLimit {
         let is_limited = match self.chunks {
             Chunks::Never => length_max == 0 || length_max > self.bytes - DESCRIPTOR_BYTES_MAX,
             Chunks::OnRequest => length_max == 0,
-            Chunks::IfNeeded | Chunks::Always => false,
+            Chunks::Always => false,
         };
         is_limited.then_some(self.bytes)
     }
@@ -114,26 +101,8 @@ impl ReceiveLimit {
     pub(super) fn wants_chunks(self, message: &v1::Message) -> bool {
         match self.chunks {
             Chunks::Never => false,
-            Chunks::OnRequest | Chunks::IfNeeded => {
-                !self.accepts(message.encoded_len() + FRAMING_BYTES)
-            }
+            Chunks::OnRequest => !self.accepts(message.encoded_len() + FRAMING_BYTES),
             Chunks::Always => true,
         }
     }
-}
-
-/// Recognises the first release of `ferrymq-client`, which takes chunks and any length without saying so. It sends none of the newer
-/// metadata, and differs from a generated tonic client by an application name or by the scheme `http` over TLS.
-fn is_first_rust_client<T>(request: &Request<T>) -> bool {
-    let (metadata, extensions) = (request.metadata(), request.extensions());
-    let is_http_over_tls = extensions.get::<PeerInfo>().is_some_and(|peer| peer.tls)
-        && extensions
-            .get::<OriginalUri>()
-            .is_some_and(|uri| uri.scheme_str() == Some("http"));
-    metadata
-        .get("user-agent")
-        .is_some_and(|agent| agent.as_bytes().starts_with(b"tonic/0.14."))
-        && !metadata.contains_key(QUEUE_MANAGER_KEY)
-        && !metadata.contains_key(RECEIVE_MAX_KEY)
-        && (metadata.contains_key("ferrymq-app-name") || is_http_over_tls)
 }

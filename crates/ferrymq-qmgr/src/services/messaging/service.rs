@@ -298,7 +298,8 @@ impl v1::messaging_server::Messaging for MessagingService {
         let (caller, _) = self.connect(&request, &asked.queue_manager).await?;
         let id = validation::required_unit(&asked.unit_of_work_id).map_err(invalid(&caller))?;
         let age = Duration::from_millis(asked.age_ms);
-        let lost_put = calls::lost_put(request.metadata()).map_err(invalid(&caller))?;
+        // A put with an invalid name has been refused.
+        let lost_put = asked.put.clone().and_then(|it| calls::put(it, None).ok());
         let outcome = caller.resolve(&asked.queue_manager_id, id, age).await;
         let mut found = responses::outcome(outcome.map_err(refusal)?);
         if let Some(call) = lost_put

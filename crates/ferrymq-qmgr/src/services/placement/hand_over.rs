@@ -18,7 +18,7 @@ use super::{PlacementService, temporary};
 use crate::error::call_error_with;
 use crate::homes::Homes;
 use crate::movable::Mobility;
-use crate::moving::calls::Prepare;
+use crate::moving::calls::prepare_queue;
 use crate::moving::{self, cause, outcomes};
 use crate::queue_managers::LocalQueueManager;
 use crate::services::cluster::refused;
@@ -75,16 +75,11 @@ impl PlacementService {
             let suspend = Command::starting("SUSPEND QMGR").set("CLUSTER", cluster.as_str());
             self.mqsc(name, suspend, who).await?;
         }
-        // Older nodes take only what redistribution moves.
-        let heir = homes.table().map(|_| heir);
-        let mut warnings = Vec::new();
-        if heir.is_some() {
-            warnings.extend(Box::pin(self.keep_name(defined, who)).await);
-        }
+        let mut warnings = Vec::from_iter(Box::pin(self.keep_name(defined, who)).await);
         let (mut least, mut progress_at) = (u64::MAX, Instant::now());
         let (mut sent_at, mut problem, mut clients) = (progress_at, None, Clients::default());
         let (drain, mut keeps_since) = (local.handle.connect(), Some(progress_at));
-        while let Some(obstacles) = self.delete_if_unused(local, heir.as_ref()).await? {
+        while let Some(obstacles) = self.delete_if_unused(local, Some(&heir)).await? {
             if keeps_since.take_if(|it| it.elapsed() >= KEEP_MAX).is_some() {
                 drain.tell(Request::Client(ClientRequest::DrainAll));
             }
@@ -99,11 +94,9 @@ impl PlacementService {
                     found.join("; ")
                 );
                 return Err(call_error_with(ReasonCode::OBJECT_IN_USE, text).to_status());
-            } else if let Some(heir) = &heir
-                && sent_at.max(progress_at).elapsed() >= SEND_AFTER
-            {
+            } else if sent_at.max(progress_at).elapsed() >= SEND_AFTER {
                 let disconnects = progress_at.elapsed() >= DISCONNECT_AFTER;
-                problem = Box::pin(send_rest(&homes, heir, disconnects, &mut clients))
+                problem = Box::pin(send_rest(&homes, &heir, disconnects, &mut clients))
                     .await
                     .err();
                 sent_at = Instant::now();
@@ -112,9 +105,8 @@ impl PlacementService {
             self.pause().await?;
         }
         warnings.extend(clients.warning(name));
-        if let Some(heir) = &heir
-            && let Err(failure) =
-                outcomes::confirm(self.replication(), defined.attributes.id, heir).await
+        if let Err(failure) =
+            outcomes::confirm(self.replication(), defined.attributes.id, &heir).await
         {
             let why = cause(failure);
             warnings.push(format!(
@@ -282,7 +274,7 @@ async fn send_queue(
     queue: &QueueStatistics,
 ) -> Result<bool, Failure> {
     let objects = homes.handle().objects();
-    match (objects.queue(name), Prepare::of_queue(name, queue.usage)) {
+    match (objects.queue(name), prepare_queue(name, queue.usage)) {
         // It goes to its home by itself.
         (Some(Queue::Local(it)), _) if objects.is_ordered_in_cluster(it) => return Ok(true),
         (Some(it), _) if it.base().is_shared() => {}

@@ -30,8 +30,6 @@ use crate::{
 };
 
 const PATIENCE: Duration = Duration::from_secs(90);
-/// This node takes only single calls, as one of an older release does.
-const WITHOUT_BATCHES: u64 = 4;
 const BODY_BYTES: usize = 64 << 10;
 
 #[derive(Debug, Clone)]
@@ -182,7 +180,7 @@ impl Cluster {
             }));
             let server = listener_server(&limits)
                 .add_service(replicas.service())
-                .add_optional_service((node != WITHOUT_BATCHES).then(|| replicas.batch_service()));
+                .add_service(replicas.batch_service());
             servers.push(listener.start(server));
             nodes.insert(node, replicas);
         }

@@ -481,6 +481,27 @@ impl Messaging for Floor {
         not_here()
     }
 
+    async fn handshake(
+        &self,
+        _: Request<v1::HandshakeRequest>,
+    ) -> Result<Response<v1::HandshakeResponse>, Status> {
+        Ok(Response::new(v1::HandshakeResponse::default()))
+    }
+
+    async fn get_channel_table(
+        &self,
+        _: Request<v1::GetChannelTableRequest>,
+    ) -> Result<Response<v1::GetChannelTableResponse>, Status> {
+        not_here()
+    }
+
+    async fn resolve_unit_of_work(
+        &self,
+        _: Request<v1::ResolveUnitOfWorkRequest>,
+    ) -> Result<Response<v1::ResolveUnitOfWorkResponse>, Status> {
+        not_here()
+    }
+
     async fn session(
         &self,
         request: Request<Streaming<SessionRequest>>,

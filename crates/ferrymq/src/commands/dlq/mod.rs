@@ -329,18 +329,16 @@ async fn groups(
 ) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::Yes).await?;
     mention_other_members(invocation, &connected).await;
-    let (dlq, queue_manager) = (connected.client.dlq(), connected.queue_manager());
-    let mut groups = dlq.groups_with_subscriptions(&queue_manager).await?;
-    groups.retain(|g| QueueName::new(&g.group.queue).is_ok_and(|queue| is_wanted(&queue)));
+    let mut groups = all_groups(&connected).await?;
+    groups.retain(|g| QueueName::new(&g.queue).is_ok_and(|queue| is_wanted(&queue)));
     let documents: Vec<GroupDocument<'_>> = groups
         .iter()
-        .map(|found| (&found.group, found))
-        .map(|(g, found)| GroupDocument {
+        .map(|g| GroupDocument {
             queue: &g.queue,
             origin_queue: &g.origin_queue,
             origin_qmgr: &g.origin_queue_manager,
-            origin_topic: found.topic.as_deref(),
-            origin_subscription: found.subscription.as_deref(),
+            origin_topic: Some(g.origin_topic.as_str()).filter(|it| !it.is_empty()),
+            origin_subscription: Some(g.origin_subscription.as_str()).filter(|it| !it.is_empty()),
             reason: ReasonCode::new(g.reason).name(),
             mqrc: g.reason,
             cause: &g.cause,
@@ -364,7 +362,7 @@ async fn groups(
             on_queue_manager(&connected)
         )));
     }
-    let ages = groups.iter().map(|g| age(g.group.oldest_ms));
+    let ages = groups.iter().map(|g| age(g.oldest_ms));
     let rows: Vec<Vec<String>> = documents
         .iter()
         .zip(ages)

@@ -8,7 +8,6 @@ use ferrymq_client::admin_wire::{
     MoveExpiry, MoveFilter, MoveMessagesRequest, MoveMessagesResponse, move_messages_request::To,
 };
 use ferrymq_client::{CallError, Client, ClientError};
-use ferrymq_deadletter::cause_hash;
 use ferrymq_message::id_text;
 use ferrymq_types::{QueueName, ReasonCode, Timestamp};
 use serde::Serialize;
@@ -49,8 +48,10 @@ impl MessageFilter {
             at.map(|at| at.map(Timestamp::as_millis))
                 .map_err(Failure::Usage)
         });
-        let cause = self.cause.as_deref();
-        let hash = cause.and_then(parse::unambiguous_cause_hash);
+        let hash = self
+            .cause
+            .as_deref()
+            .and_then(parse::unambiguous_cause_hash);
         let (origin_queue, selector) = match (&self.origin, self.selector.clone()) {
             (None, selector) => (None, selector),
             (Some(Origin::Queue(queue)), selector) => (Some(queue.to_string()), selector),
@@ -68,8 +69,7 @@ impl MessageFilter {
             correlation_id: self.correl.clone(),
             origin_queue,
             reason: self.reason.map(ReasonCode::get),
-            // An older node ignores the text; with its hash it selects too few messages rather than all.
-            cause_hash: hash.or(cause.map(cause_hash)),
+            cause_hash: hash,
             cause_text: self.cause.clone().filter(|_| hash.is_none()),
             operation: self.operation.clone(),
             since_ms: since_ms?,
@@ -193,9 +193,9 @@ pub(crate) async fn relocate(
             let place = place(&connected, members.as_ref());
             confirm(invocation, &request.queue, &place, meant)?;
         }
-        // Messages that have arrived since were not confirmed. An older node does not say where it stopped.
-        request.filter.get_or_insert_default().last_position = Some(preview.last_position)
-            .filter(|last| !options.cluster && (*last > 0 || meant == 0));
+        // Messages that have arrived since were not confirmed.
+        request.filter.get_or_insert_default().last_position =
+            (!options.cluster).then_some(preview.last_position);
     }
     let mut last = MoveMessagesResponse::default();
     let mut progress = Progress::new(&invocation.output);

@@ -99,10 +99,7 @@ async fn create_administrator(gateway: &Gateway) -> Result<(), RunError> {
         .await
     {
         let error = CallError::from_status(&status);
-        if !matches!(
-            error.reason,
-            ReasonCode::NO_QUORUM | ReasonCode::IN_DOUBT | ReasonCode::NODES_TOO_OLD
-        ) {
+        if !matches!(error.reason, ReasonCode::NO_QUORUM | ReasonCode::IN_DOUBT) {
             return Err(RunError::Config(format!(
                 "cannot set up user {DEVELOPMENT_USER} ({PASSWORD_VARIABLE}): {}",
                 error.text
