@@ -114,7 +114,7 @@ impl Client {
         Ok(Responses::new(stream, self.deadline()))
     }
 
-    /// How a unit of work ended. Outcomes are kept for at least ten minutes, also over a restart.
+    /// How a unit of work ended. Outcomes are normally kept for 15 minutes, also over a restart.
     ///
     /// # Errors
     /// [`ClientError::Refused`] with the queue manager's reason.

@@ -3,6 +3,7 @@
 mod bindings;
 mod connecting;
 mod delivery;
+mod documented;
 mod hung_clients;
 mod input;
 mod isolation;

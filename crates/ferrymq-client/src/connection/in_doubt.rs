@@ -196,7 +196,7 @@ impl InDoubt {
         self.origin.queue_manager()
     }
 
-    /// The time since the call was sent. Queue managers keep outcomes for ten minutes.
+    /// The time since the call was sent. Queue managers keep outcomes for 15 minutes.
     #[must_use]
     pub fn age(&self) -> Duration {
         self.sent

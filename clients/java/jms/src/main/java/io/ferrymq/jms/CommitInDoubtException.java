@@ -23,7 +23,7 @@ public final class CommitInDoubtException extends JMSException {
     }
 
     /**
-     * Asks again, also after the connection is closed. A queue manager normally keeps an outcome for ten minutes.
+     * Asks again, also after the connection is closed. A queue manager normally keeps an outcome for 15 minutes.
      *
      * @return whether the transaction committed
      * @throws CommitInDoubtException if that is still unknown, or if this exception was deserialized
