@@ -51,7 +51,7 @@ class Autocommit:
             with await session.gate.enter("call"):
                 call = await put.call(session)
                 unit_id = call.put.put.unit_of_work_id = new_unit_id()
-                answer = await link.make_final(session, call, unit_id, put)
+                answer = await link.make_final(session, call, unit_id, put.description)
                 session.gate.note_put(call.put.put.message.descriptor, answer)
             return answer
 

@@ -3,19 +3,18 @@
 from __future__ import annotations
 
 import contextlib
-from typing import TYPE_CHECKING
+import logging
+from collections.abc import Callable
+from typing import Protocol
 
 from ._connector import Connector
 from ._gate import Gate
 from ._retry import Deadline
 from ._session import Session
-from ._tasks import Callback, wait
+from ._tasks import Callback, Host, wait
 from .errors import MQError, Reason
 from .v1 import balancing_pb2 as balancing
 from .v1 import messaging_pb2 as pb
-
-if TYPE_CHECKING:
-    from ._link import Link
 
 _SERVICE = "/ferrymq.v1.Balancing/"
 _FIRST_CALL_SECONDS = 1.0
@@ -32,24 +31,61 @@ _DRAIN_SECONDS = 2.0
 _ARRIVAL_SECONDS = 3.0
 """How long new work is delayed while the session and the handles are opened on the target."""
 
+_log = logging.getLogger("ferrymq")
+
 
 class DeclinedError(Exception):
     def __init__(self, obstacle: balancing.Obstacle) -> None:
         self.obstacle = obstacle
 
 
+class MovableHandle(Protocol):
+    """A queue or subscription handle, as a move sees it."""
+
+    is_durable: bool
+
+    @property
+    def is_of_requester(self) -> bool: ...
+
+    def is_on(self, session: Session) -> bool: ...
+
+    async def reopen(self, target: Session) -> Callback: ...
+
+
+class OpenObjects:
+    """The objects of a connection that follow a move, and those that prevent one."""
+
+    def __init__(self) -> None:
+        self.handles: dict[MovableHandle, None] = {}
+        """A move opens these on its target."""
+        self.obstacles: dict[MovableHandle | bytes, balancing.Obstacle] = {}
+        """By their cause: a handle, or the id of a unit of work that is in doubt."""
+
+    def first_obstacle(self) -> balancing.Obstacle:
+        return next(iter(self.obstacles.values()), balancing.OBSTACLE_UNSPECIFIED)
+
+
 class Balancer:
     """Runs as long as one session is the connection's current one."""
 
     def __init__(
-        self, link: Link, connector: Connector, session: Session, *, homeward: bool = False
+        self,
+        host: Host,
+        connector: Connector,
+        session: Session,
+        objects: OpenObjects,
+        switch_to: Callable[[Session], None],
+        *,
+        homeward: bool = False,
     ) -> None:
         """`homeward`: a call needs the target, so only a loss prevents the move."""
         self._homeward = homeward
-        self._leaves_replies = homeward and not any(h.is_of_requester for h in link.handles)
-        self._link = link
+        self._leaves_replies = homeward and not any(h.is_of_requester for h in objects.handles)
+        self._host = host
         self._connector = connector
         self._session = session
+        self._objects = objects
+        self._switch_to = switch_to
 
     async def run(self) -> None:
         name = self._session.transport.identity.queue_manager
@@ -72,20 +108,21 @@ class Balancer:
             except DeclinedError as declined:
                 report.declined_because = declined.obstacle
             except Exception as error:  # Also of a function that supplies the password.
-                self._link.warn("cannot move to %s: %s", answer.move.queue_manager, error)
+                target = answer.move.queue_manager
+                self._host.notify(_log.warning, "cannot move to %s: %s", target, error)
                 report.declined_because = balancing.OBSTACLE_TARGET_UNUSABLE
             report.declined = answer.move.id
 
     async def _await_move(self, report: balancing.AwaitMoveRequest) -> balancing.AwaitMoveResponse:
         """The answer is empty if the report has become outdated. The next call ends this one."""
-        report.obstacle = self._link.obstacle()
+        report.obstacle = self._objects.first_obstacle()
         response, transport = balancing.AwaitMoveResponse, self._session.transport
-        call = self._link.host.spawn(
+        call = self._host.spawn(
             transport.call("AwaitMove", report, response, _CALL_SECONDS, _SERVICE)
         )
         try:
             while not await wait(call, timeout=_CHECK_SECONDS):
-                if self._link.obstacle() != report.obstacle:
+                if self._objects.first_obstacle() != report.obstacle:
                     return response()
             return call.result()
         finally:
@@ -101,8 +138,8 @@ class Balancer:
             gate.arm(leaves_replies=self._leaves_replies)
             await _drain(gate)
             self._check_handles()
-            target = self._link.new_session(transport)
-            arrival = self._link.host.spawn(self._arrive(target, move))
+            target = self._connector.new_session(transport)
+            arrival = self._host.spawn(self._arrive(target, move))
             stay.callback(arrival.cancel)
             if not await wait(arrival, timeout=_ARRIVAL_SECONDS):
                 raise MQError(Reason.HOST_NOT_AVAILABLE, f"no answer in {_ARRIVAL_SECONDS:g} s")
@@ -110,7 +147,7 @@ class Balancer:
             target.check_open()
             self._check_handles()
             stay.pop_all()
-        self._link.move(target)
+        self._switch_to(target)
         for adopt in adoptions:
             adopt()
 
@@ -120,8 +157,8 @@ class Balancer:
         target.check_open()
         if not self._homeward:
             await self._confirm(target, move)
-        handles = [handle for handle in self._link.handles if handle.is_on(self._session)]
-        opening = [self._link.host.spawn(handle.reopen(target)) for handle in handles]
+        handles = [handle for handle in self._objects.handles if handle.is_on(self._session)]
+        opening = [self._host.spawn(handle.reopen(target)) for handle in handles]
         for task in opening:
             await wait(task)
         return [task.result() for task in opening]
@@ -136,7 +173,7 @@ class Balancer:
             raise DeclinedError(balancing.OBSTACLE_TARGET_FULL)
 
     def _check_handles(self) -> None:
-        for cause, obstacle in self._link.obstacles.items():
+        for cause, obstacle in self._objects.obstacles.items():
             if isinstance(cause, bytes) or not self._homeward:
                 raise DeclinedError(obstacle)
             # The target itself refuses a durable subscription that it does not have.

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import functools
-from typing import Any
+from typing import Any, cast
 
 from ._autocommit import Autocommit, Exchange
 from ._feed import Feed, Received
@@ -140,7 +140,7 @@ class BaseTransaction(BaseOperations):
 
     def _attach(self, link: BaseDriver, session: Session, unit_id: bytes) -> None:
         self._link = link
-        self._unit = self._target = session.units[unit_id]
+        self._unit = self._target = cast("Unit", session.units[unit_id])
 
     @property
     def ended(self) -> bool:

@@ -20,6 +20,7 @@ from ._endpoint import (
 )
 from ._replicas import find_active
 from ._retry import Deadline
+from ._session import Session
 from ._settings import Settings, setting
 from ._tasks import Host, Interrupted, Task, Work, wait
 from ._tls import TlsFiles
@@ -99,6 +100,10 @@ class Connector:
         connector = Connector(host, self.settings, self._definitions)
         connector._learned = self._learned
         return connector
+
+    def new_session(self, transport: Transport) -> Session:
+        movable = is_movable(self.settings, transport.channel)
+        return Session(self._host, transport, self.settings.call_timeout, movable)
 
     async def member(self, via: Channel, move: balancing.Move) -> Transport:
         """Connect to the target of a move. `via` is the definition of the current connection."""

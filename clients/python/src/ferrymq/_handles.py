@@ -56,7 +56,7 @@ class Handle(ABC, Generic[_State]):
 
     async def open(self) -> None:
         if self._obstacle and not self._closing:
-            self.link.obstacles[self] = self._obstacle
+            self.link.objects.obstacles[self] = self._obstacle
         try:
             await self.link.settle()
             await self.link.run(self.restore)
@@ -66,7 +66,7 @@ class Handle(ABC, Generic[_State]):
             raise
         self.link.register(self)
         if not self._closing:
-            self.link.handles[self] = None
+            self.link.objects.handles[self] = None
 
     async def restore(self, session: Session) -> _State:
         if self._closing:
@@ -122,8 +122,8 @@ class Handle(ABC, Generic[_State]):
     def close(self) -> Future[None]:
         if not self._closing:
             self.link.unregister(self)
-            self.link.handles.pop(self, None)
-            self.link.obstacles.pop(self, None)
+            self.link.objects.handles.pop(self, None)
+            self.link.objects.obstacles.pop(self, None)
             self.link.end_calls(self.calls, _closed_error)
             self._closing = self.link.clean_up(self._close())
         return self._closing
@@ -193,7 +193,7 @@ class QueueHandle(Handle[pb.OpenAnswer]):
         # Without a `dynamic_queue`, a model queue makes one whose name starts so.
         is_unnamed = opened.resolved_queue.startswith("AMQ.") and opened.resolved_queue != self.name
         if is_unnamed and not self._closing:
-            self.link.obstacles[self] = balancing.OBSTACLE_DYNAMIC_QUEUE
+            self.link.objects.obstacles[self] = balancing.OBSTACLE_DYNAMIC_QUEUE
         if self._call.dynamic_queue:
             inquire = pb.InquireCall(handle=opened.handle, names=["DefinitionType"])
             answer = await session.call(pb.SessionCall(inquire=inquire))

@@ -7,18 +7,15 @@ is repeated. A put leaves a member with a full disk in the same way.
 from __future__ import annotations
 
 import time
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from ._balancing import DeclinedError
 from ._endpoint import parse_connection_name
 from ._retry import Backoff, is_transient
 from ._session import Session
-from ._tasks import wait
+from ._tasks import Work, wait
 from .errors import MQError, Reason
 from .v1 import balancing_pb2 as balancing
-
-if TYPE_CHECKING:
-    from ._link import Link
 
 _MOVES_MAX = 5
 """For one call. More mean that other calls of the connection need another member."""
@@ -51,12 +48,17 @@ def home_of(error: MQError) -> balancing.Move | None:
 class Search:
     """The attempts of one call to reach a home."""
 
-    def __init__(self, link: Link, *, patient: bool = False) -> None:
+    def __init__(
+        self,
+        go_home: Callable[[Session, balancing.Move], Work[None]],
+        reconnect_timeout: float | None,
+        *,
+        patient: bool,
+    ) -> None:
         """A `patient` call waits as long as for a reconnect, and another as for a restart."""
-        self._link = link
-        limit = link.settings.reconnect_timeout
-        is_longer = limit is None or limit > _RESTART_SECONDS
-        self._limit = _RESTART_SECONDS if is_longer and not patient else limit
+        self._go_home = go_home
+        is_longer = reconnect_timeout is None or reconnect_timeout > _RESTART_SECONDS
+        self._limit = _RESTART_SECONDS if is_longer and not patient else reconnect_timeout
         self._begin()
 
     def _begin(self) -> None:
@@ -89,7 +91,7 @@ class Search:
             cause = _CAUSES[balancing.OBSTACLE_TRANSACTION]
         elif self._moves < _MOVES_MAX:
             try:
-                await self._link.go_home(session, home)
+                await self._go_home(session, home)
             except DeclinedError as declined:
                 cause = _CAUSES.get(declined.obstacle, cause)
             except MQError as failure:

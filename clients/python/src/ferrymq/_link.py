@@ -8,10 +8,10 @@ import logging
 import os
 import time
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
-from ._balancing import Balancer
-from ._connector import Connector, is_movable, locate, reconnect_mode
+from ._balancing import Balancer, OpenObjects
+from ._connector import Connector, locate, reconnect_mode
 from ._endpoint import Reconnect
 from ._homes import Search, home_of
 from ._outcome import Inquiry
@@ -19,16 +19,11 @@ from ._retry import Backoff, Deadline, is_transient, uptime
 from ._session import NotSentError, Session
 from ._settings import Settings
 from ._tasks import Future, Host, Interrupted, Scope, T, Task, Work, wait
-from ._transport import Transport
 from ._wire import check_usable
 from .ccdt.selection import required_name
 from .errors import ConnectError, ConnectionLostError, MQError, Reason, TimeLimitError
 from .v1 import balancing_pb2 as balancing
 from .v1 import messaging_pb2 as pb
-
-if TYPE_CHECKING:
-    from ._handles import Handle
-    from ._requests import Put
 
 STALE_SESSION_SECONDS = 60.0
 """A node drops a silent client after 40 s. Until then the old session holds its objects."""
@@ -69,10 +64,7 @@ class Link:
         definitions = locate(url, ccdt, arguments["channel"], settings.tls)
         self.calls = Scope()
         self.closed = False
-        self.handles: dict[Handle[Any], None] = {}
-        """The open handles, which a move opens on its target."""
-        self.obstacles: dict[Handle[Any] | bytes, balancing.Obstacle] = {}
-        """What keeps the connection from being moved, by its cause."""
+        self.objects = OpenObjects()
         self._connector = Connector(host, settings, definitions)
         self._pid = os.getpid()
         self._resources: dict[Resource, None] = {}
@@ -109,7 +101,7 @@ class Link:
             while self._session is None:
                 try:
                     transport = await self._connector.connect(Deadline(None))
-                    self._adopt(self.new_session(transport))
+                    self._adopt(self._connector.new_session(transport))
                 except ConnectError as error:
                     if not is_transient(error) or not await backoff.pause():
                         raise
@@ -140,7 +132,7 @@ class Link:
                 if session.gate.is_retired:
                     continue
                 if not isinstance(error, ConnectionLostError):
-                    search = search or Search(self, patient=patient)
+                    search = search or self.search(patient=patient)
                     await search.retry(session, error)
                 elif backoff is None or time.monotonic() - start > STALE_SESSION_SECONDS:
                     backoff = Backoff(self.settings.reconnect_timeout)
@@ -149,13 +141,17 @@ class Link:
                     raise
 
     async def make_final(
-        self, session: Session, call: pb.SessionCall, unit_id: bytes, put: Put | None = None
+        self,
+        session: Session,
+        call: pb.SessionCall,
+        unit_id: bytes,
+        describe_put: Callable[[], pb.PutRequest] | None = None,
     ) -> pb.PutResponse:
         """Send a put or commit. `ConnectionLostError` means that it will never take effect."""
         sent_at = uptime()
 
         def inquiry() -> Inquiry:
-            lost_put = put.description() if put else None
+            lost_put = describe_put() if describe_put else None
             return Inquiry(self._connector, session.transport, unit_id, sent_at, lost_put)
 
         try:
@@ -166,23 +162,19 @@ class Link:
         except Interrupted as interruption:
             raise inquiry().unanswered() from interruption.error
         except ConnectionLostError:
-            self.obstacles[unit_id] = balancing.OBSTACLE_TRANSACTION
+            self.objects.obstacles[unit_id] = balancing.OBSTACLE_TRANSACTION
             try:
                 outcome = await inquiry().resolve(self.host, self._in_doubt_timeout())
             finally:
-                del self.obstacles[unit_id]
+                del self.objects.obstacles[unit_id]
             if outcome.state != pb.UNIT_OF_WORK_STATE_COMMITTED:
                 raise
             return pb.PutResponse(message_id=outcome.message_id)
 
-    def new_session(self, transport: Transport) -> Session:
-        movable = is_movable(self.settings, transport.channel)
-        return Session(self.host, transport, self.settings.call_timeout, movable)
+    def search(self, *, patient: bool = False) -> Search:
+        return Search(self._go_home, self.settings.reconnect_timeout, patient=patient)
 
-    def obstacle(self) -> balancing.Obstacle:
-        return next(iter(self.obstacles.values()), balancing.OBSTACLE_UNSPECIFIED)
-
-    async def go_home(self, session: Session, home: balancing.Move) -> None:
+    async def _go_home(self, session: Session, home: balancing.Move) -> None:
         """Return once `session` is replaced or lost, or raise why it stays."""
         while self._homing and not self._homing.done:
             await wait(self._homing, stoppable=True)
@@ -191,7 +183,7 @@ class Link:
             return
         if self._balancer:
             self._balancer.cancel()
-        mover = Balancer(self, self._connector, session, homeward=True)
+        mover = self._new_balancer(session, homeward=True)
         self._homing = task = self.host.spawn(mover.move(home))
         session.ended.on_done(task.cancel)
         task.on_done(lambda: session.ended.forget(task.cancel))
@@ -200,7 +192,12 @@ class Link:
         if not session.failure:
             task.result()
 
-    def move(self, target: Session) -> None:
+    def _new_balancer(self, session: Session, *, homeward: bool = False) -> Balancer:
+        return Balancer(
+            self.host, self._connector, session, self.objects, self._switch_to, homeward=homeward
+        )
+
+    def _switch_to(self, target: Session) -> None:
         """Replace the current session, whose gate is drained."""
         old = self.session
         for unit in list(old.units.values()):
@@ -311,7 +308,7 @@ class Link:
         if session.movable and session is self._session and not self.closed:
             if self._balancer:
                 session.ended.forget(self._balancer.cancel)
-            self._balancer = self.host.spawn(Balancer(self, self._connector, session).run())
+            self._balancer = self.host.spawn(self._new_balancer(session).run())
             session.ended.on_done(self._balancer.cancel)
 
     def _refusal(self, failure: MQError) -> ConnectionLostError | None:
@@ -386,7 +383,7 @@ class Link:
                     raise
                 await self._pause()
             else:
-                await self._restore(self.new_session(transport))
+                await self._restore(self._connector.new_session(transport))
                 return
 
     async def _pause(self) -> None:
@@ -411,7 +408,7 @@ class Link:
                 # Nothing has used this session yet, so leaving it loses nothing.
                 with contextlib.suppress(MQError):
                     transport = await self._connector.member(session.transport.channel, home)
-                    left, session = session, self.new_session(transport)
+                    left, session = session, self._connector.new_session(transport)
                     await left.close(_CLOSE_SECONDS)
                     await self._restore_resources(session)
         except Interrupted as interruption:

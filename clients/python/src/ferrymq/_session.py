@@ -8,16 +8,13 @@ import time
 import weakref
 from collections import deque
 from collections.abc import Callable
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from ._gate import Gate
 from ._tasks import Future, Host, wait
 from ._transport import Transport
 from .errors import BackedOutError, ConnectionLostError, MQError, Reason
 from .v1 import messaging_pb2 as pb
-
-if TYPE_CHECKING:
-    from ._unit import Unit
 
 _FRAME_BYTES = 128 * 1024
 _CHUNK_BYTES = 256 * 1024
@@ -47,6 +44,22 @@ class Pending(Future[pb.SessionAnswer]):
         self.deliver = deliver
 
 
+class SessionUnit(Protocol):
+    """A unit of work, as the connection sees it when it moves or closes."""
+
+    unseen: bool
+
+    @property
+    def is_open(self) -> bool: ...
+
+    @property
+    def is_waiting(self) -> bool: ...
+
+    def release_empty(self) -> None: ...
+
+    def discard(self, cause: str = "") -> None: ...
+
+
 class Session:
     """Owns its transport."""
 
@@ -63,7 +76,7 @@ class Session:
         self.failure: MQError | None = None
         """Why the session ended; None while it is open."""
         self.ended: Future[None] = Future()
-        self.units: weakref.WeakValueDictionary[bytes, Unit] = weakref.WeakValueDictionary()
+        self.units = weakref.WeakValueDictionary[bytes, SessionUnit]()
         self.consumers = 0
         """The consume calls that have not ended."""
         self._host = host

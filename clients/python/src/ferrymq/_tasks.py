@@ -15,16 +15,15 @@ import time
 import types
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Coroutine, Generator
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
+from typing import Any, Generic, TypeVar, cast
 
 from .errors import MQError, Reason
-
-if TYPE_CHECKING:
-    from ._wire import Options, Wire
 
 T = TypeVar("T")
 Work = Coroutine[Any, Any, T]
 Callback = Callable[[], object]
+Options = list[tuple[str, int | str]]
+Metadata = tuple[tuple[str, str | bytes], ...]
 _Wait = tuple[tuple["Future[Any]", ...], float | None, bool]
 
 
@@ -44,6 +43,28 @@ class Timer:
 
     def cancel(self) -> None:
         self._timers.pop(self, None)
+
+
+class Wire(ABC):
+    """A gRPC channel for serialized messages. A failed RPC fails its future with `RpcError`."""
+
+    @abstractmethod
+    def call(
+        self, method: str, request: bytes, timeout: float, metadata: Metadata
+    ) -> Future[bytes]: ...
+
+    @abstractmethod
+    def stream(
+        self, method: str, metadata: Metadata, receive: Callable[[bytes], None]
+    ) -> Future[None]:
+        """Start the channel's only stream. The result is its end."""
+
+    @abstractmethod
+    def send(self, frame: bytes | None) -> None:
+        """Send on the stream; None ends the requests."""
+
+    @abstractmethod
+    def close(self) -> None: ...
 
 
 class Host(ABC):

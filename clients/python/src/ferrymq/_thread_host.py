@@ -12,8 +12,8 @@ from collections.abc import Callable
 
 from grpc._cython import cygrpc  # type: ignore[attr-defined]
 
-from ._tasks import Callback, Host, T, Task, Work
-from ._wire import Options, ThreadWire, Wire
+from ._tasks import Callback, Host, Options, T, Task, Wire, Work
+from ._wire import ThreadWire
 from .errors import MQError, Reason
 
 _SLEEP_SECONDS_MAX = 3600.0

@@ -16,9 +16,8 @@ from google.rpc.status_pb2 import Status
 from ._endpoint import Address, Channel, UnixAddress, is_loopback
 from ._relay import socket_error
 from ._settings import Settings
-from ._tasks import Future, Host, wait
+from ._tasks import Future, Host, Metadata, Options, Wire, wait
 from ._tunnel import Tunnel
-from ._wire import Metadata, Options, Wire
 from .errors import MQError, Reason
 from .v1 import messaging_pb2 as pb
 

@@ -9,7 +9,6 @@ from collections.abc import Callable, Iterator, Sequence
 
 from ._gate import Ticket
 from ._handles import received
-from ._homes import Search
 from ._link import Link
 from ._requests import Get, Put, put_result
 from ._retry import Deadline, uptime
@@ -220,7 +219,7 @@ class Unit:
                 return await operation(session)
             except MQError as error:
                 if not session.gate.is_retired:
-                    search = search or Search(self._link)
+                    search = search or self._link.search()
                     await search.retry(session, error, has_work=self._has_work)
 
     async def _begin_again(self, session: Session) -> None:

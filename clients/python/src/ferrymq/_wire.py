@@ -1,4 +1,4 @@
-"""A gRPC channel as the protocol logic sees it, and its implementation on grpcio's threads."""
+"""The `Wire` that runs on grpcio's threads, and the checks that grpcio can run after a fork."""
 
 from __future__ import annotations
 
@@ -7,17 +7,13 @@ import functools
 import os
 import queue
 import threading
-from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
 
 import grpc
 
 from ._direct_stream import DirectStream
-from ._tasks import Callback, Future, Host
+from ._tasks import Callback, Future, Host, Metadata, Options, Wire
 from .errors import MQError, Reason
-
-Options = list[tuple[str, int | str]]
-Metadata = tuple[tuple[str, str | bytes], ...]
 
 _FORK_SUPPORT = "GRPC_ENABLE_FORK_SUPPORT"
 _aio_users: set[int] = set()
@@ -57,28 +53,6 @@ def check_usable() -> None:
             "cannot run here; start this process with the spawn method"
         )
         raise MQError(Reason.CLIENT_CONN_ERROR, text)
-
-
-class Wire(ABC):
-    """Carries serialized messages. A failed RPC fails its future with `grpc.RpcError`."""
-
-    @abstractmethod
-    def call(
-        self, method: str, request: bytes, timeout: float, metadata: Metadata
-    ) -> Future[bytes]: ...
-
-    @abstractmethod
-    def stream(
-        self, method: str, metadata: Metadata, receive: Callable[[bytes], None]
-    ) -> Future[None]:
-        """Start the channel's only stream. The result is its end."""
-
-    @abstractmethod
-    def send(self, frame: bytes | None) -> None:
-        """Send on the stream; None ends the requests."""
-
-    @abstractmethod
-    def close(self) -> None: ...
 
 
 class ThreadWire(Wire):

@@ -20,8 +20,7 @@ from .._base import BaseDriver
 from .._job import Call, Job, rescuing
 from .._link import Link
 from .._outcome import Inquiry
-from .._tasks import Callback, Host, T
-from .._wire import Options, Wire
+from .._tasks import Callback, Host, Options, T, Wire
 from ..errors import InDoubtError, MQError, Reason
 from ._wire import AioWire
 

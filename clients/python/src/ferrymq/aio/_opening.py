@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Coroutine, Generator
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import Any, Protocol, TypeVar
 
-if TYPE_CHECKING:
-    from .consumer import Consumer, Delivery
+from .consumer import Consumer, Delivery
 
 
 class _Managed(Protocol):
@@ -16,20 +14,8 @@ class _Managed(Protocol):
     async def __aexit__(self, kind: Any, error: Any, traceback: Any, /) -> None: ...
 
 
-_Self = TypeVar("_Self")
 _Object = TypeVar("_Object", bound=_Managed)
-_Consumer = TypeVar("_Consumer", bound="Consumer")
-
-
-class Closing(ABC):
-    @abstractmethod
-    async def close(self) -> None: ...
-
-    async def __aenter__(self: _Self) -> _Self:
-        return self
-
-    async def __aexit__(self, *exception: object) -> None:
-        await self.close()
+_Consumer = TypeVar("_Consumer", bound=Consumer)
 
 
 class Opening(Coroutine[Any, Any, _Object]):

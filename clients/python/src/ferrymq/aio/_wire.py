@@ -10,8 +10,8 @@ from typing import Any
 
 import grpc
 
-from .._tasks import Callback, Future, T, Work
-from .._wire import Metadata, Options, Wire, starting_aio
+from .._tasks import Callback, Future, Metadata, Options, T, Wire, Work
+from .._wire import starting_aio
 
 
 def _drive(work: Work[T]) -> Future[T]:

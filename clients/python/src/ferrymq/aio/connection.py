@@ -14,8 +14,9 @@ from .._settings import Secret
 from .._tasks import T
 from ..errors import MQError
 from ..message import Message
+from ._closing import Closing
 from ._driver import Driver
-from ._opening import Closing, Opening, OpeningConsumer
+from ._opening import Opening, OpeningConsumer
 from .consumer import Consumer, Subscription
 from .queue import Queue, Requester
 from .transaction import Operations, Transaction

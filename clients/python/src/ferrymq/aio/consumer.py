@@ -9,8 +9,8 @@ from .._feed import Feed, Received
 from .._handles import QueueHandle, SubscriptionHandle
 from .._job import Call, closing
 from ..v1 import messaging_pb2 as pb
+from ._closing import Closing
 from ._driver import Driver
-from ._opening import Closing
 from .transaction import Transaction
 
 

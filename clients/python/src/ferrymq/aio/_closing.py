@@ -1,0 +1,17 @@
+"""The base of objects that `async with` closes."""
+
+from abc import ABC, abstractmethod
+from typing import TypeVar
+
+_Self = TypeVar("_Self")
+
+
+class Closing(ABC):
+    @abstractmethod
+    async def close(self) -> None: ...
+
+    async def __aenter__(self: _Self) -> _Self:
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        await self.close()
