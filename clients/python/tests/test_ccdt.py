@@ -90,7 +90,7 @@ def test_a_changed_file_is_reloaded_and_a_broken_one_is_not(cluster, qm1, qm2, t
     assert "using the last good copy" in caplog.text
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-be", "utf-32"])
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
 def test_files_as_windows_saves_them(cluster, qm1, tmp_path, encoding):
     text = json.dumps({"channel": [entry(qm1.port)]}, indent=2).replace("\n", "\r\n")
     (tmp_path / "t").write_bytes(text.encode(encoding))
@@ -105,6 +105,7 @@ def test_files_as_windows_saves_them(cluster, qm1, tmp_path, encoding):
         (lambda path: path.write_bytes(b" " * (17 << 20)), "larger than 16 MiB"),
         (lambda path: path.write_bytes(b"[" * 1_000_000), "nested too deeply"),
         (lambda path: path.write_bytes(b'{\n"\xe9": 1}'), "line 2.*UTF-8"),
+        (lambda path: path.write_bytes('{\n\n"'.encode("utf-16")[:-1]), "line 3.*UTF-16"),
         (lambda path: path.write_bytes(b"AMQR\0\0\7\xff"), "ferrymq ccdt export"),
         (lambda path: path.write_bytes(rb'{"channel\u001b": 1}'), r"channel\\x1b: unknown key"),
     ],

@@ -100,6 +100,17 @@ def test_unknown_keys(case):
     assert unusable == ["" if case["usable"] else str(warning)] + [""] * 5
 
 
+@pytest.mark.parametrize("case", VECTORS["encodings"], ids=str)
+def test_encodings(case):
+    text = json.dumps(VECTORS["tables"]["names"])
+    file = ("\ufeff" * case["mark"] + text).encode(case["encoding"])
+    if "contains" in case:
+        with fails(2278, case["contains"]):
+            parse(file)
+        return
+    assert list(map(vars, parse(file).channels)) == list(map(vars, parse(text.encode()).channels))
+
+
 @pytest.mark.parametrize("case", VECTORS["locations"], ids=lambda case: str(case["variables"]))
 def test_locations(case, monkeypatch):
     set_only(monkeypatch, case["variables"])

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import base64
-import json
 import math
 import os
 import re
@@ -13,6 +12,7 @@ from dataclasses import dataclass, fields
 from pathlib import Path
 from typing import Any, get_args
 
+from . import _text_file
 from ._endpoint import QUEUE_MANAGER_NAME, Reconnect
 from ._tls import TlsFiles
 from .errors import MQError, Reason
@@ -131,10 +131,10 @@ def read_secret(secret: Secret) -> str:
         with secret.open("rb") as file:
             data = file.read(_SECRET_BYTES_MAX + 1)
         if len(data) <= _SECRET_BYTES_MAX:
-            return data.decode(json.detect_encoding(data)).rstrip("\r\n")
+            return _text_file.decode(data).rstrip("\r\n")
         cause = f"it is longer than {_SECRET_BYTES_MAX} bytes"
     except OSError as error:
         cause = str(error.strerror)
-    except UnicodeError:
-        cause = "save it as UTF-8"
+    except UnicodeError as error:
+        cause = str(error)
     raise MQError(Reason.NOT_AUTHORIZED, f"cannot read the secret: {cause}", str(secret))

@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
+from .. import _text_file
 from ..errors import CcdtError
 from . import _binary
 
@@ -78,15 +79,13 @@ def load(data: bytes, unknown: list[UnknownKey] | None = None) -> Any:
     if data.startswith(_binary.MAGIC):
         data = _binary.to_json(data, SIZE_BYTES_MAX)
     try:
-        text = data.decode(json.detect_encoding(data)).lstrip("\ufeff").removesuffix("\x1a")
-        text = text.replace("\r\n", "\n").replace("\r", "\n")
+        text = _text_file.decode(data)
         if not text.strip():
             raise CcdtError("the table is empty", "$")
         # Objects become tuples of pairs, which keeps duplicate keys visible.
         document = json.loads(text, object_pairs_hook=tuple, parse_constant=_refuse_constant)
-    except UnicodeDecodeError as error:
-        line = data.count(b"\n", 0, error.start) + 1
-        raise CcdtError(f"line {line}: invalid {error.encoding}; save the file as UTF-8") from None
+    except UnicodeError as error:
+        raise CcdtError(str(error)) from None
     except json.JSONDecodeError as error:
         raise CcdtError(
             f"line {error.lineno}, column {error.colno}: {error.msg} "

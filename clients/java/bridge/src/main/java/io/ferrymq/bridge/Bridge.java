@@ -2,10 +2,10 @@ package io.ferrymq.bridge;
 
 import io.ferrymq.jms.FerryInitialContextFactory;
 import io.ferrymq.jms.FerryXAConnectionFactory;
+import io.ferrymq.jms.ccdt.TextFile;
 import jakarta.jms.XAConnectionFactory;
 import jakarta.transaction.TransactionManager;
-import java.io.Reader;
-import java.nio.file.Files;
+import java.io.StringReader;
 import java.nio.file.Path;
 import java.util.Hashtable;
 import java.util.List;
@@ -24,9 +24,7 @@ public final class Bridge {
             throw new IllegalArgumentException("give one file like bridge.properties");
         }
         Properties settings = new Properties();
-        try (Reader file = Files.newBufferedReader(Path.of(arguments[0]))) {
-            settings.load(file);
-        }
+        settings.load(new StringReader(TextFile.read(Path.of(arguments[0]))));
         FerryXAConnectionFactory factory = (FerryXAConnectionFactory) new FerryInitialContextFactory().getInitialContext(settings).lookup("XAConnectionFactory");
         // A mover must learn of an outage, so that it stops receiving.
         factory.setReconnect("no");

@@ -1,5 +1,6 @@
 package io.ferrymq.jms;
 
+import io.ferrymq.jms.ccdt.TextFile;
 import jakarta.jms.JMSException;
 import java.io.File;
 import java.io.IOException;
@@ -57,7 +58,7 @@ record TlsFiles(String ca, String cert, String key, String keyPasswordFile) {
 
     private String password() throws IOException {
         return keyPasswordFile == null ? System.getProperty("javax.net.ssl.keyStorePassword", "")
-                : Files.readString(Path.of(keyPasswordFile)).replaceFirst("\r?\n\\z", "");
+                : TextFile.read(Path.of(keyPasswordFile)).replaceFirst("\r?\n\\z", "");
     }
 
     private KeyStore authorities() throws IOException, GeneralSecurityException {

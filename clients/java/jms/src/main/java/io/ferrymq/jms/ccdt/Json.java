@@ -1,12 +1,8 @@
 package io.ferrymq.jms.ccdt;
 
-import java.nio.ByteBuffer;
-import java.nio.charset.CharacterCodingException;
-import java.nio.charset.Charset;
-import java.nio.charset.StandardCharsets;
+import java.io.CharConversionException;
 import java.util.ArrayList;
 import java.util.Arrays;
-import java.util.HexFormat;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -34,15 +30,13 @@ final class Json {
         this.text = text;
     }
 
-    /** Reads UTF-8, UTF-16 or UTF-32. */
     static Object parse(byte[] data) throws CcdtException {
-        String text;
+        Json reader;
         try {
-            text = charset(data).newDecoder().decode(ByteBuffer.wrap(data)).toString();
-        } catch (CharacterCodingException invalid) {
-            throw new CcdtException(2278, "the table is not valid " + charset(data) + "; save it as UTF-8", invalid);
+            reader = new Json(TextFile.decode(data));
+        } catch (CharConversionException invalid) {
+            throw new CcdtException(2278, invalid.getMessage(), invalid);
         }
-        Json reader = new Json(text.replaceAll("^\\x{feff}+|\\x1a\\z", "").replaceAll("\r\n?", "\n"));
         if (reader.text.isBlank()) {
             throw new CcdtException("$", "the table is empty");
         }
@@ -77,18 +71,6 @@ final class Json {
     /** A missing array is empty. */
     static List<?> array(Object value) {
         return value == null ? List.of() : (List<?>) value;
-    }
-
-    /** By the byte order mark, or by the zeros around the first character, which is ASCII. */
-    private static Charset charset(byte[] data) {
-        String start = HexFormat.of().formatHex(data, 0, Math.min(4, data.length));
-        if (start.matches("0000....|(fffe|..00)0000")) {
-            return Charset.forName(start.startsWith("0000") ? "UTF-32BE" : "UTF-32LE");
-        }
-        if (start.matches("(feff|00).*")) {
-            return StandardCharsets.UTF_16BE;
-        }
-        return start.matches("(fffe|..00).*") ? StandardCharsets.UTF_16LE : StandardCharsets.UTF_8;
     }
 
     private Object value(int depth) throws CcdtException {
@@ -180,7 +162,7 @@ final class Json {
     }
 
     private void skipBlanks() {
-        while (position < text.length() && " \t\n".indexOf(text.charAt(position)) >= 0) {
+        while (position < text.length() && " \t\r\n".indexOf(text.charAt(position)) >= 0) {
             position++;
         }
     }

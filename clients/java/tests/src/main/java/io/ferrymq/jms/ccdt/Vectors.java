@@ -149,9 +149,13 @@ public final class Vectors {
             row.expect("usable", table.channels().get(0).unusable().isEmpty());
             assertEquals("", table.channels().get(1).unusable());
         }
-        for (String charset : List.of("UTF-8", "UTF-16LE", "UTF-16BE", "UTF-32LE", "UTF-32BE")) {
-            for (String mark : List.of("", Character.toString(0xfeff))) {
-                assertEquals(table(named("names")).channels(), new Table((mark + named("names")).getBytes(charset)).channels());
+        for (Value row : json.all("encodings")) {
+            String mark = Boolean.TRUE.equals(row.get("mark").raw) ? Character.toString(0xfeff) : "";
+            byte[] file = (mark + named("names")).getBytes(row.text("encoding"));
+            if (row.has("contains")) {
+                row.expectIn("contains", assertThrows(CcdtException.class, () -> new Table(file), row::toString).getMessage());
+            } else {
+                assertEquals(table(named("names")).channels(), new Table(file).channels());
             }
         }
         assertThrows(CcdtException.class, () -> table("[".repeat(100_000)));
