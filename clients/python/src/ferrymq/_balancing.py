@@ -94,9 +94,7 @@ class Balancer:
         while True:
             try:
                 answer = await self._await_move(report)
-            except MQError as error:
-                if error.reason == Reason.UNEXPECTED_ERROR:  # The node is too old.
-                    return
+            except MQError:
                 await wait(timeout=_ERROR_PAUSE_SECONDS)
                 continue
             await wait(timeout=answer.pause_ms / 1000)
