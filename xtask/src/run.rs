@@ -51,7 +51,15 @@ impl Workspace {
             env::var_os("HOME"),
             &root,
         );
-        let mut environment = vec![("CARGO_TARGET_DIR", target.clone().into_os_string())];
+        let mut environment = vec![
+            ("CARGO_TARGET_DIR", target.clone().into_os_string()),
+            // Container images often turn Python's bytecode cache off. Each test would then compile its imports again.
+            ("PYTHONDONTWRITEBYTECODE", OsString::new()),
+            (
+                "PYTHONPYCACHEPREFIX",
+                target.join("pycache").into_os_string(),
+            ),
+        ];
         // The compiler's command line is part of what decides whether RocksDB is built again: it is set here only.
         if on_path("ccache").is_some() {
             for (variable, compiler) in [("CC", "gcc"), ("CXX", "g++")] {
