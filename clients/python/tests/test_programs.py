@@ -218,24 +218,6 @@ def test_a_child_that_would_hang_without_fork_support_is_refused(dev):
     assert "spawn" in dev.python(WITHOUT_FORK_SUPPORT)
 
 
-HOLD_THE_GIL = """
-import ctypes, sys, ferrymq
-with ferrymq.connect(heartbeat_timeout=30) as connection:
-    connection.put(sys.argv[1], "x")
-    with next(connection.consume(sys.argv[1])):
-        ctypes.PyDLL(None).sleep(43)
-"""
-
-
-def test_a_native_call_that_outlasts_the_nodes_ping_commits(cluster, dev, orders, queue):
-    """A node pings after 30 s of silence, and waits 10 s for the answer."""
-    programs = [
-        subprocess.Popen([sys.executable, "-c", HOLD_THE_GIL, name], env=environment)
-        for name, environment in [(orders, dev.environment), (queue, cluster.environment("app"))]
-    ]
-    assert [program.wait() for program in programs] == [0, 0]
-
-
 GEVENT = """
 from gevent import monkey
 monkey.patch_all()
@@ -270,3 +252,35 @@ with ferrymq.connect() as connection:
         print(connection.user)"""
     environment = cluster.environment("app") | {"TMPDIR": str(long)}
     assert subprocess.check_output([sys.executable, "-c", script], env=environment) == b"app\n"
+
+
+HOLD_THE_GIL = """
+import ctypes, sys, ferrymq
+with ferrymq.connect(heartbeat_timeout=30) as connection:
+    connection.put(sys.argv[1], "x")
+    with next(connection.consume(sys.argv[1])):
+        ctypes.PyDLL(None).sleep(43)
+"""
+
+
+@pytest.fixture(scope="module", autouse=True)
+def native_calls(shared_cluster, dev):
+    """A node pings after 30 s of silence, and waits 10 s for the answer.
+
+    Those times are fixed, so these programs run beside the file's other tests.
+    """
+    shared_cluster.start()
+    shared_cluster.nodes[0].mqsc("DEFINE QLOCAL(NATIVE) DEFPSIST(YES)")
+    targets = [(dev.define(), dev.environment), ("NATIVE", shared_cluster.environment("app"))]
+    programs = [
+        subprocess.Popen([sys.executable, "-c", HOLD_THE_GIL, queue], env=environment)
+        for queue, environment in targets
+    ]
+    yield programs
+    for program in programs:
+        program.kill()
+        program.wait()
+
+
+def test_a_native_call_that_outlasts_the_nodes_ping_commits(native_calls):
+    assert [program.wait() for program in native_calls] == [0, 0]
