@@ -1,4 +1,4 @@
-"""Triage in the browser. The console is on QM1's node, and most queues are on other nodes."""
+"""Triage in the browser. The console is on QM1's node, and most queues are on the other."""
 
 from pathlib import Path
 
@@ -7,6 +7,7 @@ from playwright.sync_api import Page, expect
 from nodes import Cluster, Http, Queue, wait_until
 from ui import button, check_accessibility, follow, press, reaches, row, shows
 
+NODES = 2
 MARKUP = "<img src=x onerror=\"document.title='run'\"></textarea></code>"
 
 
@@ -45,7 +46,7 @@ def test_a_retry_moves_only_the_previewed_group_and_can_be_undone(
 
 
 def test_a_failing_canary_stops_the_job_until_it_is_resumed(page: Page, cluster: Cluster) -> None:
-    queue = cluster.queue("QM3")
+    queue = cluster.queue("QM2")
     queue.dead_letter("still broken", *"abcd")
     open_groups(page, queue)
     press(row(page, "still broken"), "Retry")
@@ -125,13 +126,13 @@ def test_filtered_and_selected_messages_are_moved_exported_and_discarded(
 
 
 def test_a_dead_letter_is_inspected_edited_and_retried(page: Page, cluster: Cluster) -> None:
-    queue = cluster.queue("QM3")
+    queue = cluster.queue("QM2")
     queue.cli("put", '\n{"amount":10.10,\n"iban":"DE00"}', "--property=region=EU")
     queue.fail("invalid IBAN")
     open_groups(page, queue)
     follow(page, "invalid IBAN")
     follow(page, "…")
-    for text in ['"amount": 10.10', f"Failed on {queue.name} at QM3", "Failure history", "region"]:
+    for text in ['"amount": 10.10', f"Failed on {queue.name} at QM2", "Failure history", "region"]:
         shows(page, text)
     check_accessibility(page)
     follow(page, "Hex")

@@ -16,6 +16,7 @@ from playwright.sync_api import Page, expect
 from nodes import Cluster, Http, Queue, wait_until
 from ui import button, check_page, follow, press, reaches, row, shows
 
+NODES = 2
 LAST_IN_GROUP = 16
 TRACE = (
     "java.sql.SQLException: db down\n\tat Ledger.post(Ledger.java:41)\n\tat Main.run(Main.java:7)"
@@ -91,17 +92,17 @@ def test_waiting_messages_show_their_state_and_can_be_delivered_now(
 
 @pytest.fixture
 def refusing_default_queue(cluster: Cluster) -> Iterator[None]:
-    cluster.mqsc("QM3", "ALTER QLOCAL(DEAD.LETTER.QUEUE) PUT(DISABLED)")
+    cluster.mqsc("QM2", "ALTER QLOCAL(DEAD.LETTER.QUEUE) PUT(DISABLED)")
     yield
-    cluster.mqsc("QM3", "ALTER QLOCAL(DEAD.LETTER.QUEUE) PUT(ENABLED)")
+    cluster.mqsc("QM2", "ALTER QLOCAL(DEAD.LETTER.QUEUE) PUT(ENABLED)")
 
 
 @pytest.mark.usefixtures("refusing_default_queue")
 def test_the_alert_of_a_held_message_leads_to_its_reason(
     page: Page, cluster: Cluster, rest: Http
 ) -> None:
-    queue = cluster.queue("QM3")
-    cluster.mqsc("QM3", f"DEFINE QLOCAL({queue.dlq.name}) PUT(DISABLED)")
+    queue = cluster.queue("QM2")
+    cluster.mqsc("QM2", f"DEFINE QLOCAL({queue.dlq.name}) PUT(DISABLED)")
     queue.dead_letter("bad IBAN", "stuck")
     put(rest, queue, "plain")
     assert states(rest, queue) == {"stuck": "held", "plain": "ready"}
@@ -295,9 +296,9 @@ def test_pages_cover_a_queue_once_in_either_order_and_direction(cluster: Cluster
 def test_a_test_message_has_a_descriptor_and_its_page_has_neighbours(
     page: Page, cluster: Cluster, rest: Http
 ) -> None:
-    queue = cluster.queue("QM3")
-    alias = Queue(cluster, "QM3", f"{queue.name}.ALIAS")
-    cluster.mqsc("QM3", f"DEFINE QALIAS({alias.name}) TARGET({queue.name})")
+    queue = cluster.queue("QM2")
+    alias = Queue(cluster, "QM2", f"{queue.name}.ALIAS")
+    cluster.mqsc("QM2", f"DEFINE QALIAS({alias.name}) TARGET({queue.name})")
     put(rest, queue, "first", correl_id=as_id("order 17"))
     put(rest, queue, "unrelated")
     page.goto(alias.page("settings"))
@@ -362,7 +363,7 @@ def test_a_remote_message_shows_its_destination_and_gets_no_canaries(
 def test_an_id_is_found_on_the_queues_that_the_role_may_read(
     page: Page, cluster: Cluster, rest: Http
 ) -> None:
-    failed, live = cluster.queue("QM2"), cluster.queue("QM3")
+    failed, live = cluster.queue("QM1"), cluster.queue("QM2")
     correl = f"case {live.name}"
     put(rest, failed, "failed request", correl_id=as_id(correl))
     failed.fail("timeout")
@@ -390,5 +391,5 @@ def test_an_id_is_found_on_the_queues_that_the_role_may_read(
 
     live.cli("put", "--lines", f"--correl={as_id(correl)}", stdin=b"more\n" * 300)
     page.reload()
-    shows(page, "The search on QM3 is incomplete")
+    shows(page, "The search on QM2 is incomplete")
     shows(page, "At least 51 messages")

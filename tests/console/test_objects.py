@@ -10,6 +10,7 @@ from playwright.sync_api import Page, expect
 from nodes import Cluster, Queue
 from ui import check_page, follow, press, row, shows
 
+NODES = 2
 MQSC_TEXT = "it's <b>x</b>') PUT(DISABLED"
 
 
@@ -347,20 +348,20 @@ def test_an_authority_record_changes_only_the_ticks_that_changed(page: Page, clu
 
 def test_a_subscription_is_created_found_and_deleted_in_the_browser(page: Page, cluster):
     cluster.mqsc(
-        "QM3",
+        "QM2",
         "DEFINE TOPIC(PRICES) TOPICSTR('prices/eu') DESCR('Price changes for the EU shops')",
         "DEFINE QALIAS(PRICES) TARGET(PRICES) TARGTYPE(TOPIC)",
     )
-    page.goto("/console/topics/subscriptions?qmgr=QM3")
+    page.goto("/console/topics/subscriptions?qmgr=QM2")
     follow(page, "Create subscription")
     page.get_by_label("Name (case").fill("Billing: EU prices")
     page.get_by_label("(TOPICSTR)").fill("prices/#")
-    press(page, "Create subscription on QM3")
+    press(page, "Create subscription on QM2")
     expect(page.get_by_label("(DEST)")).to_be_focused()
     check_page(page, "subscription-error")
     page.get_by_label("(DESTCLAS)").select_option("MANAGED")
-    press(page, "Create subscription on QM3")
-    Queue(cluster, "QM3", "PRICES").put("1", "2", "3")
+    press(page, "Create subscription on QM2")
+    Queue(cluster, "QM2", "PRICES").put("1", "2", "3")
 
     page.get_by_role("searchbox").fill("prices")
     with page.expect_navigation():

@@ -5,6 +5,8 @@ from playwright.sync_api import Page, expect
 from nodes import Cluster, Queue, wait_until
 from ui import button, check_accessibility, follow, press, reaches, row, shows
 
+NODES = 2
+
 
 def add_rule(page: Page, operation: str, action: str) -> None:
     page.goto("/console/rules?qmgr=QM2")
@@ -56,7 +58,7 @@ def test_both_services_act_per_operation_and_the_log_shows_it(page: Page, cluste
 
 
 def test_a_purge_needs_the_name_and_is_undone_from_the_log(page: Page, cluster: Cluster) -> None:
-    queue = cluster.queue("QM3")
+    queue = cluster.queue("QM2")
     queue.put("a", "b")
     page.goto(queue.page("status"))
     check_accessibility(page)
@@ -70,7 +72,7 @@ def test_a_purge_needs_the_name_and_is_undone_from_the_log(page: Page, cluster: 
     reaches(page, "done")
     assert queue.bodies() == []
 
-    page.goto(f"/console/dead-letters/log?qmgr=QM3&queue={queue.name}")
+    page.goto(f"/console/dead-letters/log?qmgr=QM2&queue={queue.name}")
     press(page, "Undo")
     press(page, "Restore 2 messages")
     reaches(page, "done")
@@ -81,9 +83,9 @@ def test_a_policy_plots_its_inherited_schedule_and_saves_safely(
     page: Page, cluster: Cluster
 ) -> None:
     cluster.mqsc(
-        "QM3", "DEFINE REDELIVERY('PLOT.>') MAXFAIL(3) INITDELAY(500) BACKOFF(EXP) MAXDELAY(3000)"
+        "QM2", "DEFINE REDELIVERY('PLOT.>') MAXFAIL(3) INITDELAY(500) BACKOFF(EXP) MAXDELAY(3000)"
     )
-    page.goto("/console/rules/policy?qmgr=QM3")
+    page.goto("/console/rules/policy?qmgr=QM2")
     page.get_by_label("Queue name pattern").fill("PLOT.*.EU")
     page.get_by_label("(MAXFAIL)").fill("5")
     press(page, "Preview")
@@ -93,7 +95,7 @@ def test_a_policy_plots_its_inherited_schedule_and_saves_safely(
     check_accessibility(page)
 
     follow(card, "Settings")
-    cluster.mqsc("QM3", "ALTER REDELIVERY('PLOT.*.EU') DLQEXPIRY(77)")
+    cluster.mqsc("QM2", "ALTER REDELIVERY('PLOT.*.EU') DLQEXPIRY(77)")
     page.get_by_label("(MAXFAIL)").fill("")
     button(page, "Preview").click()
     shows(page, "9014")
@@ -102,4 +104,4 @@ def test_a_policy_plots_its_inherited_schedule_and_saves_safely(
     press(page, "Preview")
     press(page, "Save policy")
     expect(card.locator("li strong")).to_have_text(["500 ms", "1 s"])
-    assert "DLQEXPIRY(77)" in cluster.mqsc("QM3", "DISPLAY REDELIVERY('PLOT.*.EU') ALL")
+    assert "DLQEXPIRY(77)" in cluster.mqsc("QM2", "DISPLAY REDELIVERY('PLOT.*.EU') ALL")

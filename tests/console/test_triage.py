@@ -8,6 +8,8 @@ from playwright.sync_api import Page, expect
 from nodes import Cluster, Http, wait_until
 from ui import button, check_page, follow, press, reaches, row, shows
 
+NODES = 2
+
 
 def attributes(cluster: Cluster, rule: str) -> dict[str, str]:
     shown = dict(re.findall(r"(\w+)\((.*?)\)", cluster.mqsc("QM1", f"DISPLAY DLQRULE({rule}) ALL")))
@@ -68,13 +70,13 @@ def test_a_rule_starts_from_the_defaults_and_every_change_is_previewed(
 def test_a_policy_change_is_previewed_for_dead_letters_and_waiting_messages(
     page: Page, cluster: Cluster
 ) -> None:
-    queue = cluster.queue("QM3")
+    queue = cluster.queue("QM2")
     queue.dead_letter("down", "dead")
-    cluster.mqsc("QM3", f"ALTER REDELIVERY('{queue.name}') MAXFAIL(5)")
+    cluster.mqsc("QM2", f"ALTER REDELIVERY('{queue.name}') MAXFAIL(5)")
     queue.put("failed", "fresh")
     queue.fail("down")
     queue.cli("put", "expiring", "--expiry", "1h")
-    page.goto(f"/console/rules/policy?qmgr=QM3&name={queue.name}")
+    page.goto(f"/console/rules/policy?qmgr=QM2&name={queue.name}")
     typed = {"MAXFAIL": "1", "DLQEXPIRY": "1", "DLQPREFIX": "DLQ."}
     chosen = {"NPDLQ": "NO", "EXPACT": "DLQ"}
     for keyword, value in typed.items():
@@ -86,12 +88,12 @@ def test_a_policy_change_is_previewed_for_dead_letters_and_waiting_messages(
         expect(row(page, effect).get_by_role("cell").nth(1)).to_have_text("1")
     assert queue.dlq.bodies() == ["dead"]
     press(page, "Save policy")
-    shown = cluster.mqsc("QM3", f"DISPLAY REDELIVERY('{queue.name}') ALL")
+    shown = cluster.mqsc("QM2", f"DISPLAY REDELIVERY('{queue.name}') ALL")
     assert all(f"{keyword}({value})" in shown for keyword, value in (typed | chosen).items())
     wait_until(queue.dlq.bodies, [])
     assert queue.get() == ["fresh"]
 
-    page.goto(f"/console/rules/policy?qmgr=QM3&name={queue.name}")
+    page.goto(f"/console/rules/policy?qmgr=QM2&name={queue.name}")
     press(page, "Delete policy")
     expect(row(page, "Discard on expiry")).to_contain_text(queue.name)
 
@@ -170,11 +172,11 @@ def test_the_log_is_filtered_by_event_user_and_time_and_exported(
 
 
 def test_a_preview_says_that_it_left_out_locked_messages(page: Page, cluster: Cluster) -> None:
-    queue = cluster.queue("QM3")
+    queue = cluster.queue("QM2")
     queue.put("locked", "free")
     with queue.connect() as connection, connection.transaction() as transaction:
         assert transaction.get(queue.name)
-        page.goto(f"/console/rules/policy?qmgr=QM3&name={queue.name}")
+        page.goto(f"/console/rules/policy?qmgr=QM2&name={queue.name}")
         press(page, "Delete policy")
-        shows(page, "Not counted: 1 message on QM3")
+        shows(page, "Not counted: 1 message on QM2")
         shows(page, "at least 1")
