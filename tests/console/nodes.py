@@ -12,9 +12,18 @@ import requests
 
 sys.path.append(str(Path(__file__).parents[2] / "clients/python/tests"))
 import launcher
-from launcher import BINARY, PATIENCE, QUICK, Dev, environment, listens, wait_until
+from launcher import BINARY, EXHAUSTIVE, PATIENCE, QUICK, Dev, environment, listens, wait_until
 
-__all__ = ["BINARY", "PATIENCE", "QUICK", "Dev", "environment", "listens", "wait_until"]
+__all__ = [
+    "BINARY",
+    "EXHAUSTIVE",
+    "PATIENCE",
+    "QUICK",
+    "Dev",
+    "environment",
+    "listens",
+    "wait_until",
+]
 
 PASSWORD = "correct horse: battery ü"
 ROLES = ["administrator", "read-only", "dlq-operator", "auditor"]

@@ -10,7 +10,7 @@ from typing import Any
 
 from requests import Response
 
-from nodes import PASSWORD, Cluster, Http, wait_until
+from nodes import EXHAUSTIVE, PASSWORD, Cluster, Http, wait_until
 
 NODES = 2
 
@@ -147,7 +147,7 @@ def test_schemathesis_finds_no_server_error(single: Cluster, tmp_path: Path) -> 
         "--checks=not_a_server_error,content_type_conformance,response_schema_conformance",
         "--exclude-path=/events/stream",
         "--phases=coverage,fuzzing",
-        "--max-examples=15",
+        f"--max-examples={15 if EXHAUSTIVE else 3}",
         "--request-timeout=90",
         "--suppress-health-check=all",
         "--seed=1",

@@ -19,6 +19,8 @@ import ferrymq
 
 BINARY = os.environ.get("FERRYMQ_BIN")
 PATIENCE = 90
+# Without it, the generated tests run a fixed sample of their cases.
+EXHAUSTIVE = os.environ.get("FERRYMQ_EXHAUSTIVE") == "1"
 
 # Election timeouts in seconds. A starved node misses a short one, so it is only for tests that
 # wait for an election.

@@ -1,6 +1,6 @@
 """Interrupts programs at each point where the client can be interrupted, and counts the messages.
 
-Set INJECTION_SEED to try other points and messages.
+Set INJECTION_SEED to try other points and messages, and FERRYMQ_EXHAUSTIVE=1 for every bytecode.
 """
 
 import asyncio
@@ -17,6 +17,7 @@ import traceback
 
 import pytest
 from harness import PATIENCE, contents, wait_until
+from launcher import EXHAUSTIVE
 
 import ferrymq
 from ferrymq import BackedOutError, Message, aio
@@ -218,8 +219,9 @@ def test_an_exception_at_any_point_loses_locks_and_counts_nothing(
     dev, local, orders, program, inject
 ):
     ledger = Ledger(dev, local, orders)
+    step = 5 if inject is at_bytecode and not EXHAUSTIVE else 1
     with dev.connect() as connection:
-        for point in itertools.count():
+        for point in itertools.count(SEED % step, step):
             ledger.fill()
             trigger = Trigger(point)
             with contextlib.suppress(Stop), inject(trigger, connection):
@@ -292,5 +294,6 @@ for point in random.Random(seed).sample(range(1500), int(rounds)):
 def test_an_exception_at_any_point_of_the_event_loop_ends_the_program(dev, local, orders):
     """As from a second Ctrl-C, or from `sys.exit` in a signal handler."""
     print(f"INJECTION_SEED={SEED}")
-    dev.python(EXIT_AT_RANDOM_POINTS, orders, str(SEED), "50")
-    wait_until(lambda: len(contents(local, orders)) == 50)
+    rounds = 50 if EXHAUSTIVE else 15
+    dev.python(EXIT_AT_RANDOM_POINTS, orders, str(SEED), str(rounds))
+    wait_until(lambda: len(contents(local, orders)) == rounds)

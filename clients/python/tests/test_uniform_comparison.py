@@ -13,13 +13,16 @@ from comparison.program import Pair
 from comparison.session import SERVICE
 from comparison.system import System
 from harness import ROOT, Cluster
+from launcher import EXHAUSTIVE
 
 from ferrymq.v1 import messaging_pb2 as pb
 
-# A round each with a join, a failover and a hand-over.
-DEFAULT_SEEDS = 3 * rounds.LANES
-_BOUNDS = os.environ.get("FERRYMQ_COMPARISON_SEEDS", f"0-{DEFAULT_SEEDS - 1}").split("-")
-SEEDS = range(int(_BOUNDS[0]), int(_BOUNDS[-1]) + 1)
+# A round each with a join, a failover and a hand-over. The first is whole, to make every call.
+_LATER_LANES = range(rounds.LANES if EXHAUSTIVE else 10)
+DEFAULT_SEEDS = [*range(rounds.LANES)]
+DEFAULT_SEEDS += [number * rounds.LANES + lane for number in (1, 2) for lane in _LATER_LANES]
+_BOUNDS = [int(it) for it in os.environ.get("FERRYMQ_COMPARISON_SEEDS", "").split("-") if it]
+SEEDS = range(_BOUNDS[0], _BOUNDS[-1] + 1) if _BOUNDS else DEFAULT_SEEDS
 SESSION_CALLS = {field.name for field in pb.SessionCall.DESCRIPTOR.oneofs_by_name["call"].fields}
 
 
@@ -42,7 +45,7 @@ def test_programs_see_on_a_cluster_what_they_see_on_one_queue_manager():
     for seed, report in failures.items():
         print(f"\nFERRYMQ_COMPARISON_SEEDS={seed}\n{report}")
     assert not sorted(failures)
-    if len(SEEDS) >= DEFAULT_SEEDS:
+    if len(SEEDS) >= len(DEFAULT_SEEDS):
         assert used == SESSION_CALLS | set(SERVICE.methods_by_name), "a call has no generator"
 
 

@@ -15,7 +15,7 @@ class Redelivery extends Cases {
     private static final String DEAD_LETTER = "JMS_FerryMQ_DeadLetter";
 
     private static void startAndKill(String... program) throws Exception {
-        List<String> command = new ArrayList<>(List.of("java", "-XX:TieredStopAtLevel=1", "-cp", System.getProperty("java.class.path")));
+        List<String> command = new ArrayList<>(List.of("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", System.getProperty("java.class.path")));
         command.addAll(List.of(program));
         Process client = new ProcessBuilder(command).redirectError(Redirect.INHERIT).start();
         try {

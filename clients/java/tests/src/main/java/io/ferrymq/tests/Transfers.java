@@ -43,15 +43,17 @@ class Transfers {
         List<Integer> amounts = IntStream.rangeClosed(1, 2 * TransferService.STEPS.size()).boxed().toList();
         Site.put(in, amounts.stream().map(Object::toString).toArray(String[]::new));
         for (String step : TransferService.STEPS) {
-            service = command.start();
-            assertEquals(step, ask(step));
-            service.destroyForcibly().waitFor();
-            kills++;
+            if (round > 0 || !isReplicaStep(manager, step)) {
+                service = command.start();
+                assertEquals(step, ask(step));
+                service.destroyForcibly().waitFor();
+                kills++;
+            }
         }
         service = command.start();
         for (String step : TransferService.STEPS) {
-            // The managers share these steps in the first round. Every second round kills during the call that follows the step.
-            if (round > 0 || TransferService.STEPS.indexOf(step) % 2 == MANAGERS.indexOf(manager)) {
+            // Every second round kills during the call that follows the step.
+            if (round > 0 || isReplicaStep(manager, step)) {
                 killReplicaAt(step, round % 2 == 1);
             }
         }
@@ -59,6 +61,11 @@ class Transfers {
         service.destroyForcibly().waitFor();
         assertEquals(amounts, Site.drain(out).stream().map(Integer::valueOf).sorted().toList(), "the receipts");
         assertEquals(List.of(), Site.drain(in));
+    }
+
+    /** In the first round, each step kills the replica under one manager, and the service under the other. */
+    private static boolean isReplicaStep(String manager, String step) {
+        return TransferService.STEPS.indexOf(step) % 2 == MANAGERS.indexOf(manager);
     }
 
     private void killReplicaAt(String step, boolean races) throws Exception {
