@@ -1,10 +1,9 @@
-//! Protocol data that travels beside the frames, whose released types cannot grow. Partners up to release 0.2.0 send none of it.
+//! Protocol data that accompanies the frames: counts of fast messages, and why a batch was refused.
 
 use ferrymq_types::ReasonCode;
 
 /// A sender's running count of the fast messages that its partner has received. It travels with the bind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct FastCount {
     /// Identifies the count. A sender begins a new one when its queue manager starts, unless it has saved the count.
     pub id: u64,
@@ -14,21 +13,8 @@ pub struct FastCount {
     pub binds: u64,
 }
 
-impl FastCount {
-    /// The count `id` at `received` messages.
-    #[must_use]
-    pub const fn new(id: u64, received: u64, binds: u64) -> Self {
-        Self {
-            id,
-            received,
-            binds,
-        }
-    }
-}
-
 /// Travels with every frame of a receiver.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct ReceiverDetails {
     /// The receiver's value of the sender's [`FastCount`].
     pub fast_received: Option<u64>,
@@ -42,7 +28,6 @@ pub struct ReceiverDetails {
 
 /// Why a receiver backed a batch out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct BatchRefusal {
     /// Decides the sender's next step.
     pub cause: RefusalCause,
@@ -52,21 +37,8 @@ pub struct BatchRefusal {
     pub reason: ReasonCode,
 }
 
-impl BatchRefusal {
-    /// The refusal of the batch that failed at message `number`.
-    #[must_use]
-    pub const fn new(cause: RefusalCause, number: u64, reason: ReasonCode) -> Self {
-        Self {
-            cause,
-            number,
-            reason,
-        }
-    }
-}
-
 /// The kinds of [`BatchRefusal`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum RefusalCause {
     /// The queue manager cannot accept messages now. The sender retries later.
     QueueManager,

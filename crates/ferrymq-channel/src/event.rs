@@ -329,7 +329,7 @@ impl fmt::Display for Event {
             }
             Self::SequenceError { here, there, text } => {
                 write!(f, "message sequence number error: {here} here")?;
-                // A receiver of release 0.2.0 does not report its number.
+                // They are equal if the partner has not reported its number.
                 if here != there {
                     write!(f, ", {there} at the partner")?;
                 }

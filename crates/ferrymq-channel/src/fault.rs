@@ -6,7 +6,6 @@ use crate::Event;
 
 /// Why a channel's last attempt ended, or why a receiver is paused.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ChannelFault {
     /// The event that was logged.
     pub event: Event,

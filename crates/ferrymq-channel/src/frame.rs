@@ -223,7 +223,7 @@ pub struct Close {
     pub text: String,
 }
 
-/// Release 0.2.0 has no [`crate::RefusalCause`]: it sends and recognises this text for a batch that is too large.
+/// A receiver that fails to commit a batch with 2024 sends no [`crate::BatchRefusal`]. The sender recognises this text instead.
 pub(crate) const BATCH_TOO_LARGE: &str = "the batch is too large for a unit of work here (2024)";
 
 /// Why a conversation ends.

@@ -23,7 +23,6 @@ use crate::{
 
 /// What is to be done for a channel.
 #[derive(Debug)]
-#[non_exhaustive]
 pub enum InitiatorEffect {
     /// Run a new [`crate::SenderMca`], and report its states to [`Initiator::state_changed`].
     AddSender {

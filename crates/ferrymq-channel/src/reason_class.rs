@@ -4,7 +4,6 @@ use ferrymq_types::ReasonCode;
 
 /// The class of a reason code that a channel can meet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ReasonClass {
     /// This message is undeliverable. Others for the same queue are not affected.
     Message,

@@ -27,6 +27,7 @@ mod handlers;
 mod jobs;
 mod journal;
 mod limits;
+mod migrate;
 mod ordered;
 mod packed;
 mod queues;
@@ -58,24 +59,19 @@ pub use api::{Backlogs, ConsumerFilter, MoveCounts, Offer, Presence, Readiness};
 pub use api::{BranchCounts, BranchEnd, BranchId, BranchStatus, Xid};
 pub use api::{Consequence, HandOverRequest, RuleHits, Survey};
 pub use api::{SubscriptionExport, TopicReply, TopicRequest};
-#[doc(hidden)]
 pub use bodies::buffer_of;
 pub use channels::sender_row_at_start;
 pub use engine::{Engine, EngineBuilder, PutAdmission, UnstoredFailure};
-#[doc(hidden)]
 pub use entry::row_of;
 pub use ferrymq_types::MoveExpiry;
 pub use handlers::queue_admin::SETTABLE;
 pub use handlers::routing::{REPORT_DATA_LENGTH, report_about};
 pub use journal::account_name;
 pub use limits::{CHANNEL_TRIGGER_WAIT, Limits, OUTCOME_KEPT};
-#[doc(hidden)]
 pub use packed::use_tiny_pages;
-#[doc(hidden)]
 pub use queues::defines_queue;
 pub use topics::{
     TEMPORARY_TOPIC_PREFIX, hears_cluster, is_temporary_topic, jms_subscription_name,
     lacks_receiver, spans_cluster,
 };
-#[doc(hidden)]
 pub use work::count_work;

@@ -142,6 +142,7 @@ const ENGINE_ORDER: &[&str] = &[
     "ordered",
     "packed",
     "limits",
+    "migrate",
     "api",
     "entry",
     // Components.

@@ -93,7 +93,11 @@ impl ReceiverMca {
         let first = self.batches.front().map_or(0, |batch| batch.first_number);
         let number = self.current_number().unwrap_or(first);
         self.refusing = Some(Refusing {
-            refusal: BatchRefusal::new(cause, number, reason),
+            refusal: BatchRefusal {
+                cause,
+                number,
+                reason,
+            },
             text: text.to_owned(),
         });
         let committing = core::mem::take(&mut self.committing);

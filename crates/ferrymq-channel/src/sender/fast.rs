@@ -17,7 +17,11 @@ pub(super) struct FastLedger {
 impl FastLedger {
     pub(super) const fn new(id: u64) -> Self {
         Self {
-            count: FastCount::new(id, 0, 0),
+            count: FastCount {
+                id,
+                received: 0,
+                binds: 0,
+            },
             perhaps_lost: 0,
             unconfirmed: 0,
             is_shared: false,

@@ -96,7 +96,6 @@ impl FromStr for Xid {
 
 /// Identifies a branch. Each user has its own Xids.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub struct BranchId {
     /// Who prepared it.
     pub user: String,
@@ -123,7 +122,6 @@ impl BranchId {
 
 /// How a branch is to end.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub enum BranchEnd {
     /// The second phase of a commit. No limit refuses it.
     Commit,
@@ -137,7 +135,6 @@ pub enum BranchEnd {
 
 /// A branch in a listing.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct BranchStatus {
     /// Its user and Xid.
     pub id: BranchId,
@@ -155,7 +152,6 @@ pub struct BranchStatus {
 
 /// Totals over the branches of a queue manager.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct BranchCounts {
     /// Those in doubt.
     pub prepared: u64,

@@ -34,7 +34,6 @@ pub enum BackoutAction {
 
 /// The result of a backout for one message. `Display` gives a sentence for people.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct BackoutResult {
     /// `MsgId`.
     pub message_id: MessageId,
@@ -77,7 +76,6 @@ impl fmt::Display for BackoutResult {
 
 /// A request on behalf of a remote application.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub enum ClientRequest {
     /// Commit, unless more puts and joins have failed than the application knows of: then back out, with 2003. Reply: [`crate::Reply::Done`].
     Commit {
@@ -268,7 +266,6 @@ pub enum ClientRequest {
 
 /// A step of a hand-over.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub enum HandOverRequest {
     /// List a page of the commits whose ids follow this one. Reply: [`ClientReply::Commits`].
     Commits(Option<UnitOfWorkId>),
@@ -280,7 +277,6 @@ pub enum HandOverRequest {
 
 /// The answer to a [`ClientRequest`].
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub enum ClientReply {
     /// What happened to each message of a backout.
     BackedOut(Vec<BackoutResult>),

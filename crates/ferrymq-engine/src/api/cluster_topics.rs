@@ -9,7 +9,6 @@ use super::{ConnectionId, HandleId};
 
 /// A request of the runtime. The reply is [`crate::Reply::Done`] unless a variant names another.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub enum TopicRequest {
     /// Wait for a publication to the cluster, or for a defined subscription that gets no queue. Reply: [`TopicReply::Watched`].
     Watch,
@@ -64,7 +63,6 @@ pub enum TopicRequest {
 
 /// The answer to a [`TopicRequest`].
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub enum TopicReply {
     /// The members to ask for a promise, and the subscriptions that got no queue since the last answer.
     Watched(Vec<QueueManagerName>, Vec<(String, ReasonCode)>),
@@ -86,7 +84,6 @@ pub enum TopicReply {
 
 /// A subscription, with all that another member needs to take it over.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct SubscriptionExport {
     /// Its row, which has the definition even if a command made it.
     pub row: SubscriptionRow,

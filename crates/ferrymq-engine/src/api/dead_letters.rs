@@ -19,7 +19,6 @@ use super::survey::RuleHits;
 
 /// A request about dead letters.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub enum DeadLetterRequest {
     /// One page of an operation. Reply: [`DeadLetterReply::Page`].
     Page(Box<Move>, Box<Operation>),
@@ -81,7 +80,6 @@ pub enum DeadLetterRequest {
 
 /// The answer to a [`DeadLetterRequest`].
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub enum DeadLetterReply {
     /// The result of a page, and the operation to pass with the next page.
     Page(MovedPage, Box<Operation>),

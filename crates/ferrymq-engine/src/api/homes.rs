@@ -7,7 +7,6 @@ use super::Failure;
 
 /// What a member holds for a name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum HomeUse {
     /// Nothing: another member could become its home.
     Unused,

@@ -6,7 +6,6 @@ use super::reading::MatchIds;
 
 /// Whether an application can get a message, and if not, why.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Availability {
     /// Any application may get it.
     Ready,
@@ -22,7 +21,6 @@ pub enum Availability {
 
 /// One bounded step of a search for messages.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Listing {
     /// The queue.
     pub queue: QueueName,
@@ -67,7 +65,6 @@ impl Listing {
 
 /// The result of a [`Listing`].
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct Listed {
     /// The messages that may match.
     pub positions: Vec<Sequence>,
@@ -81,7 +78,6 @@ pub struct Listed {
 
 /// The messages of a queue by [`Availability`]. They add up to its depth.
 #[derive(Debug, Clone, Copy, Default)]
-#[non_exhaustive]
 pub struct StateCounts {
     /// [`Availability::Ready`].
     pub ready: u64,

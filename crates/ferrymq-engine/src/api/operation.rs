@@ -42,7 +42,6 @@ pub struct Operation {
 
 /// What an edit changes. The caller computes it, because the engine does not read bodies.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct EditSummary {
     /// For the message log, which holds no payload.
     pub hashes: String,

@@ -13,7 +13,6 @@ use super::reading::MatchIds;
 
 /// The consumers of one member.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Presence {
     /// Its uniform cluster.
     pub cluster: ClusterName,
@@ -25,28 +24,27 @@ pub struct Presence {
     pub full: BTreeSet<QueueName>,
     /// Its disk has no room for persistent messages.
     pub lacks_space: bool,
-    /// `None` if its release answers no inquiries.
-    pub backlogs: Option<Backlogs>,
+    /// The queues that may have messages for the gets of other members.
+    pub backlogs: Backlogs,
 }
 
 impl Presence {
     /// A member without consumers.
     #[must_use]
-    pub const fn new(cluster: ClusterName) -> Self {
+    pub fn new(cluster: ClusterName) -> Self {
         Self {
             cluster,
             offers: BTreeMap::new(),
             draining: BTreeSet::new(),
             full: BTreeSet::new(),
             lacks_space: false,
-            backlogs: None,
+            backlogs: Backlogs::default(),
         }
     }
 }
 
 /// The queues for which a get on another member should ask before it ends without a message.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Backlogs {
     /// The defined queues that have available messages, or had some lately. Dynamic queues are never listed.
     pub queues: BTreeSet<QueueName>,
@@ -58,7 +56,6 @@ pub struct Backlogs {
 
 /// A queue that accepts messages from other members.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Offer {
     /// Messages that each member may send before `grant` changes.
     pub room: u32,
@@ -76,7 +73,6 @@ pub struct Offer {
 
 /// How soon a consumer would take a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Readiness {
     /// A get found nothing a moment ago, and may be repeated.
     Polling,
@@ -197,7 +193,6 @@ impl Eq for ConsumerFilter {}
 
 /// Messages that left a queue for other members since the queue manager started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct MoveCounts {
     /// They went to the transmission queue of a member.
     pub sent: u64,

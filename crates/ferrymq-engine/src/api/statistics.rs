@@ -7,7 +7,6 @@ use ferrymq_types::{AccountReason, ObjectId, QueueName, ReasonCode, Timestamp};
 
 /// Numbers for monitoring, since the queue manager started.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct DeadLetterStatistics {
     /// Messages that were recovered, put or received. Moves between queues do not count.
     pub entered: u64,
@@ -29,7 +28,6 @@ pub struct DeadLetterStatistics {
 
 /// The dead letters of one queue.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct DeadQueueStatistics {
     /// Bytes of those on the queue.
     pub bytes: u64,
@@ -41,7 +39,6 @@ pub struct DeadQueueStatistics {
 
 /// How far back one category of the message log reaches.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct LogCategory {
     /// Its name.
     pub name: &'static str,

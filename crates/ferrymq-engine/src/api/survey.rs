@@ -32,7 +32,6 @@ impl Survey {
 
 /// What proposed definitions would do to a message.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub struct Consequence {
     /// What would happen to it, as one word.
     pub action: &'static str,
@@ -46,7 +45,6 @@ pub struct Consequence {
 
 /// What a dead-letter rule has done since the queue manager started.
 #[derive(Debug, Clone, Copy, Default)]
-#[non_exhaustive]
 pub struct RuleHits {
     /// Dead letters that matched when they arrived.
     pub matches: u64,

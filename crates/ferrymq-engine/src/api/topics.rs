@@ -36,7 +36,6 @@ pub struct Subscribe {
 
 /// A subscription with the rules of Jakarta Messaging. Its copies keep the publisher's ids, and it gets no retained publications.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct JmsSubscription {
     /// Any text. Durable and non-durable subscriptions have separate names. Without one it is neither durable nor shared.
     pub name: Option<String>,

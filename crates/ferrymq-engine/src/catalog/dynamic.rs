@@ -9,9 +9,7 @@
 
 use std::sync::Arc;
 
-use ferrymq_objects::{
-    AttributeForm, Attributes, Command, LocalQueue, ModelQueue, ObjectKind, Queue, Usage,
-};
+use ferrymq_objects::{Attributes, LocalQueue, ModelQueue, Queue, Usage};
 use ferrymq_types::{ChannelName, ObjectId, QueueName, ReasonCode, Subscriber, Timestamp};
 
 use super::Catalog;
@@ -226,10 +224,7 @@ impl Catalog {
     /// How many more dynamic queues with this name or pattern there may be.
     pub(crate) fn dynamic_room(&self, name: &str) -> usize {
         let max = self.limits.dynamic_queues_max;
-        if self.command_version < Command::VERSION_OF_STORE_REVISION_1 {
-            // An older replica may take over, and has one limit for all.
-            max.saturating_sub(self.dynamic.len())
-        } else if Subscriber::is_queue_name(name) {
+        if Subscriber::is_queue_name(name) {
             self.managed_max.saturating_sub(self.managed)
         } else {
             max.saturating_sub(self.dynamic.len().saturating_sub(self.managed))
@@ -274,8 +269,7 @@ impl Catalog {
             return None;
         }
         let known = self.qmgr.queues.get(name)?.base();
-        if known.name.has_two_forms() || !self.storable(name).has_two_forms() || !self.puts_allowed
-        {
+        if known.name.has_two_forms() || !self.puts_allowed {
             return None;
         }
         let definition = &mut self.dynamic.get_mut(&known.id)?.definition;
@@ -299,18 +293,6 @@ impl Catalog {
         if self.is_fallback(id) {
             return Err(Failure::of(ReasonCode::OBJECT_TYPE_ERROR, &FALLBACK_QUEUE));
         }
-        let named = attributes.iter().filter_map(|(keyword, value)| {
-            let form = ObjectKind::LocalQueue.attribute(keyword).ok()?.form;
-            QueueName::new(value.as_str()?)
-                .ok()
-                .filter(|_| form == AttributeForm::QueueName)
-        });
-        for name in named {
-            if name.has_two_forms() && !self.storable(&name).has_two_forms() {
-                return Err(Failure::of(ReasonCode::NODES_TOO_OLD, &name));
-            }
-        }
-        let knows_keys = self.command_version() >= Command::VERSION_OF_ORDER_KEYS;
         let Some(dynamic) = self.dynamic.get_mut(&id) else {
             return Err(ReasonCode::UNKNOWN_OBJECT_NAME.into());
         };
@@ -319,9 +301,6 @@ impl Catalog {
         let Ok(Queue::Local(altered)) = altered else {
             return Err(Failure::of(ReasonCode::SELECTOR_ERROR, &name));
         };
-        if !knows_keys && (altered.order_key().is_some() || altered.holds_failed_keys()) {
-            return Err(Failure::of(ReasonCode::NODES_TOO_OLD, &name));
-        }
         dynamic.definition = altered.clone();
         if altered.usage == Usage::Transmission {
             self.transmitting.insert(id);

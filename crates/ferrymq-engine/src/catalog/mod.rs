@@ -15,13 +15,10 @@ use std::sync::Arc;
 
 use ferrymq_authority::{IndirectRoutes, records_decide};
 use ferrymq_objects::{
-    CHANNEL_INITIATION_QUEUE, Command, HomeTable, LocalQueue, Queue, QueueManager, Target, Usage,
+    CHANNEL_INITIATION_QUEUE, HomeTable, LocalQueue, Queue, QueueManager, Target, Usage,
     changed_keys,
 };
-use ferrymq_types::{
-    FailureRecord, HOPS_MAX, InternalProperty, Intervention, ObjectId, Properties, QueueName,
-    ReasonCode,
-};
+use ferrymq_types::{FailureRecord, HOPS_MAX, ObjectId, QueueName, ReasonCode};
 
 use crate::api::Failure;
 use crate::entry::ROW_BYTES;
@@ -43,7 +40,7 @@ pub(crate) struct Catalog {
     indirect_routes: IndirectRoutes,
     limits: Limits,
     homes: Option<Arc<HomeTable>>,
-    /// Fields of later command versions are not stored.
+    /// The version that the cluster has enabled, or 0 until the runtime reports it. Fields of version 13 are always stored.
     command_version: u32,
     puts_allowed: bool,
     /// Bytes of the journal that retried publications may still take.
@@ -87,7 +84,7 @@ impl Catalog {
             qmgr,
             limits: Limits::default(),
             homes: None,
-            command_version: Command::VERSION_AT_FIRST,
+            command_version: 0,
             puts_allowed: true,
             retry_room: u64::MAX,
             quiescing: false,
@@ -124,20 +121,13 @@ impl Catalog {
         self.command_version
     }
 
-    /// Whether all members of a uniform cluster, if this is one, announce idle consumers and full queues.
-    pub(crate) const fn acts_as_one(&self) -> bool {
-        self.command_version >= Command::VERSION_OF_HOMES
-    }
-
     pub(crate) fn raise_command_version(&mut self, version: u32) {
         self.command_version = self.command_version.max(version);
     }
 
-    /// The name of a queue as rows may have it: in full once every node can read that.
+    /// The name of a queue as rows have it: in full.
     pub(crate) fn storable(&self, name: &QueueName) -> QueueName {
-        if self.command_version < Command::VERSION_OF_FULL_NAMES {
-            name.reduced()
-        } else if name.has_two_forms() {
+        if name.has_two_forms() {
             // A queue here may have another name with the same hash.
             name.clone()
         } else {
@@ -145,23 +135,11 @@ impl Catalog {
         }
     }
 
-    /// The properties of a message on a transmission queue to `queue`. 2478 if they have no room for its full name.
-    pub(crate) fn addressed_properties(
-        &self,
-        own: &Properties,
-        queue: &QueueName,
-    ) -> Result<Properties, ReasonCode> {
-        if self.command_version < Command::VERSION_OF_FULL_NAMES {
-            // An older replica would deliver the property to the application.
-            return Ok(own.clone());
-        }
-        own.with_destination(queue)
-    }
-
-    /// The same for a message that has been accepted, so it cannot fail.
-    pub(crate) fn set_destination(&self, properties: &mut Properties, queue: &QueueName) {
-        if self.command_version >= Command::VERSION_OF_FULL_NAMES {
-            properties.set_destination(queue);
+    /// Completes the queue names in the record of an arriving message.
+    pub(crate) fn complete_record_names(&self, record: &mut FailureRecord) {
+        let current = record.current.iter_mut().map(|death| &mut death.queue);
+        for name in current.chain(record.deaths.iter_mut().map(|past| &mut past.queue)) {
+            *name = self.storable(name);
         }
     }
 
@@ -173,41 +151,9 @@ impl Catalog {
         self.indirect_routes.set_members(members);
     }
 
-    pub(crate) const fn stores_internal_properties(&self) -> bool {
-        self.command_version >= Command::VERSION_OF_STORE_REVISION_1
-    }
-
     /// Whether new messages and subscriptions record their user.
     pub(crate) fn records_putters(&self) -> bool {
-        self.stores_internal_properties() && records_decide(&self.qmgr)
-    }
-
-    /// Removes the internal properties that may not be stored yet from a message that is put.
-    pub(crate) fn drop_newer_properties(&self, properties: &mut Properties) {
-        if !self.stores_internal_properties() {
-            properties.take_internal(InternalProperty::Arrival);
-            properties.take_internal(InternalProperty::Putter);
-            properties.take_internal(InternalProperty::NamedDestination);
-        }
-    }
-
-    /// Removes the fields that may not be stored yet from the record of an arriving message.
-    pub(crate) fn drop_newer_fields(&self, record: &mut FailureRecord) {
-        let current = record.current.iter_mut().map(|death| &mut death.queue);
-        for name in current.chain(record.deaths.iter_mut().map(|past| &mut past.queue)) {
-            *name = self.storable(name);
-        }
-        if self.command_version < Command::VERSION_OF_STORE_REVISION_1 {
-            if record.foreign().is_some() {
-                // Without its mark it would pass for a failure here.
-                *record = FailureRecord::default();
-            }
-            record.intervention.take_if(|done| {
-                (done.foreign, done.original_expiry, done.undelivered) = (None, None, None);
-                (done.refusal, done.transmission_queue, done.subscriber) = (None, None, None);
-                **done == Intervention::default()
-            });
-        }
+        records_decide(&self.qmgr)
     }
 
     /// 2031 if a message of this length cannot be stored. A temporary queue asks before it takes a persistent message, which may fail.

@@ -5,6 +5,7 @@ use ferrymq_types::{ObjectId, QueueManagerName, QueueName, ReasonCode, Temporary
 
 use super::Catalog;
 use crate::api::{ConnectionId, Failure, ObjectName};
+use crate::migrate::split_counter;
 use crate::work::BTreeMap;
 
 /// The default prefix of a native application's dynamic queue.
@@ -44,14 +45,6 @@ impl Owners {
     pub(super) fn remove(&mut self, queue: ObjectId) {
         self.current.remove(&queue);
     }
-}
-
-/// The prefix and number of a name that ends in a counter, as those of temporary queues did in release 0.2.0.
-fn split_counter(name: &QueueName) -> Option<(&str, u64)> {
-    let name = name.as_str();
-    let (prefix, digits) = name.split_at_checked(name.len().checked_sub(16)?)?;
-    let number = u64::from_str_radix(digits.strip_prefix("0000")?, 16).ok()?;
-    Some((prefix, number))
 }
 
 impl Catalog {

@@ -34,7 +34,7 @@ pub(crate) fn accept_foreign_record(
         let sender = Refusal::new(receiver.row.channel.clone(), user.to_owned());
         follow_subscription(catalog, topics, &record, &sender, put);
     }
-    catalog.drop_newer_fields(&mut record);
+    catalog.complete_record_names(&mut record);
     put.descriptor.failure = (*record != FailureRecord::default()).then_some(record);
 }
 

@@ -7,8 +7,7 @@ use ferrymq_authority::{
 };
 use ferrymq_objects::{PutAuthority, QueueManager};
 use ferrymq_types::{
-    ChannelName, FailureRecord, MessageDescriptor, MessageRow, MessageType, ReasonCode,
-    ReceiverRow, Refusal,
+    FailureRecord, MessageDescriptor, MessageRow, MessageType, ReasonCode, ReceiverRow, Refusal,
 };
 
 use super::Origin;
@@ -16,6 +15,7 @@ use super::origin::dead_letter_header;
 use super::redefined_origin::leads_to_closed_object;
 use crate::api::ObjectName;
 use crate::catalog::Catalog;
+use crate::migrate;
 use crate::topics::Topics;
 
 /// Precedes the user in `last_consumer` of such a dead letter, which no application has had.
@@ -42,15 +42,11 @@ pub(crate) fn note_refusal(
     record.intervention.get_or_insert_default().refusal = Some(refusal);
 }
 
-/// A dead letter from before command version 13 has its refusal only in the texts that operators see.
 fn refusal_of(record: &FailureRecord) -> Option<Refusal> {
     let death = record.local_death()?;
     let done = record.intervention.as_ref();
-    done.and_then(|done| done.refusal.clone()).or_else(|| {
-        let channel = ChannelName::new(death.by.strip_prefix("channel ")?).ok()?;
-        let user = death.last_consumer.strip_prefix(USER)?;
-        Some(Refusal::new(channel, user.to_owned()))
-    })
+    done.and_then(|done| done.refusal.clone())
+        .or_else(|| migrate::refusal(death))
 }
 
 /// Whether a dead letter may go to the queue that it names, which may have been defined or closed since it arrived.

@@ -9,6 +9,7 @@ use ferrymq_types::{
 
 use super::origin::{dead_letter_header, without_header};
 use crate::catalog::Catalog;
+use crate::migrate;
 
 /// `PutApplName` in the MQDLH of a message that failed on a transmission queue, unless its sender wrote the header.
 pub(crate) const ON_TRANSMISSION_QUEUE: &str = "transmission queue";
@@ -25,14 +26,13 @@ pub(crate) fn note_route(catalog: &Catalog, record: &mut FailureRecord, queue: &
         .intervention
         .get_or_insert_default()
         .transmission_queue = Some(queue.clone());
-    catalog.drop_newer_fields(record);
+    catalog.complete_record_names(record);
 }
 
 fn channel_of(record: &FailureRecord) -> Option<ChannelName> {
-    ChannelName::new(record.local_death()?.by.strip_prefix("channel ")?).ok()
+    migrate::channel(record.local_death()?)
 }
 
-/// A record from before command version 13 names only the sender.
 fn failed_on<'a>(objects: &'a QueueManager, record: &'a FailureRecord) -> Option<&'a QueueName> {
     let done = record.intervention.as_ref();
     done.and_then(|done| done.transmission_queue.as_ref())

@@ -8,7 +8,6 @@ use crate::limits::Limits;
 
 /// The puts of applications that an engine accepts. The others fail with 2071, as do imports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub enum PutAdmission {
     /// All.
     #[default]

@@ -443,8 +443,6 @@ impl Engine {
         if self.channels.is_superseded(connection) {
             return Err(ReasonCode::CHANNEL_SUPERSEDED.into());
         }
-        self.catalog
-            .drop_newer_properties(&mut put.descriptor.properties);
         let is_moving = put.descriptor.placement() == Placement::Moving;
         if put.descriptor.failure.is_some()
             && !(is_moving

@@ -214,13 +214,10 @@ impl Engine {
         self.catalog.drain();
     }
 
-    /// Lets write sets have the fields of command versions up to `version`. Every node must support that version, and the store
-    /// must have a format that older releases refuse. Without this call the engine writes what release 0.2.0 reads.
+    /// Lets write sets have the fields of command versions above 13, up to `version`. Every node must support that version, and the
+    /// store must have a format that older releases refuse.
     pub fn raise_command_version(&mut self, version: u32) {
-        if version > self.command_version() {
-            self.catalog.raise_command_version(version);
-            self.redistribution.note_upgrade(&self.catalog);
-        }
+        self.catalog.raise_command_version(version);
     }
 
     /// The names of dynamic queues that cannot be recovered from their MQ names. A change leaves clones of the `Arc` as they are.
@@ -235,7 +232,7 @@ impl Engine {
         self.catalog.chosen_names()
     }
 
-    /// The newest command version whose fields are stored.
+    /// The highest version given to [`Self::raise_command_version`], or 0.
     #[must_use]
     pub const fn command_version(&self) -> u32 {
         self.catalog.command_version()

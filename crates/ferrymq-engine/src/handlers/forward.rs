@@ -114,7 +114,7 @@ impl ForwardHandler<'_> {
                 return self.read(step, id, page.get(at..)?, was_asked);
             };
             let place = (self.queues.get(id)?, sequence);
-            transit::pack(self.catalog, &mut row.descriptor, place, &entry)?;
+            transit::pack(&mut row.descriptor, place, &entry);
             planning_handler!(self).plan_forward(
                 step,
                 (id, sequence),

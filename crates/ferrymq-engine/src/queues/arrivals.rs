@@ -16,14 +16,9 @@ pub(crate) fn unreported_arrival(descriptor: &MessageDescriptor) -> RequestedRep
     }
 }
 
-/// Records whether a message with an unreported arrival has arrived. It does nothing before command version 13.
-pub(crate) fn mark_arrival(
-    catalog: &Catalog,
-    descriptor: &mut MessageDescriptor,
-    has_arrived: bool,
-) {
-    if unreported_arrival(descriptor) != RequestedReport::No && catalog.stores_internal_properties()
-    {
+/// Records whether a message with an unreported arrival has arrived.
+pub(crate) fn mark_arrival(descriptor: &mut MessageDescriptor, has_arrived: bool) {
+    if unreported_arrival(descriptor) != RequestedReport::No {
         descriptor.properties.set_arrived(has_arrived);
     }
 }

@@ -8,8 +8,9 @@ use super::trigger::Cause;
 use crate::api::Step;
 use crate::catalog::Catalog;
 use crate::journal::Journal;
+use crate::migrate;
 
-/// The stored mark of a faulted queue. Earlier releases stored the queue's alteration time, so that any `ALTER` ended the fault.
+/// The stored mark of a faulted queue.
 const UNTIL_RELEASED: Timestamp = Timestamp::from_millis(u64::MAX);
 
 impl QueueState {
@@ -43,7 +44,7 @@ impl Queues {
         for q in self.by_id.values_mut() {
             if q.definition
                 .as_ref()
-                .is_some_and(|d| q.faulted == Some(d.base.altered))
+                .is_some_and(|d| migrate::is_faulted(q.faulted, d.base.altered))
             {
                 q.faulted = Some(UNTIL_RELEASED);
                 converted.push(q.id);

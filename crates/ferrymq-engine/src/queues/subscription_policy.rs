@@ -1,6 +1,6 @@
 //! Gives each queue its redelivery policy: by its name, or by the subscription that it belongs to.
 
-use ferrymq_objects::{Command, QueueManager, Redelivery};
+use ferrymq_objects::{QueueManager, Redelivery};
 use ferrymq_types::{FailureRecord, ObjectId, QueueName, Subscriber};
 
 use super::Queues;
@@ -75,15 +75,8 @@ impl Queues {
     }
 
     /// Adds the subscription of `queue`, if it has one, to the death that has just been recorded.
-    pub(crate) fn note_subscriber(
-        &self,
-        catalog: &Catalog,
-        queue: ObjectId,
-        record: &mut FailureRecord,
-    ) {
-        if catalog.command_version() >= Command::VERSION_OF_STORE_REVISION_1
-            && let Some(subscriber) = self.get(queue).and_then(QueueState::subscriber)
-        {
+    pub(crate) fn note_subscriber(&self, queue: ObjectId, record: &mut FailureRecord) {
+        if let Some(subscriber) = self.get(queue).and_then(QueueState::subscriber) {
             record.intervention.get_or_insert_default().subscriber = Some(subscriber.clone());
         }
     }

@@ -369,17 +369,15 @@ impl Redistribution {
         backlogs: Backlogs,
     ) -> Presence {
         let mut presence = Presence::new(cluster);
-        presence.backlogs = Some(backlogs);
+        presence.backlogs = backlogs;
         presence.lacks_space = !catalog.puts_allowed();
         self.announcement.review_full_queues(queues);
-        if catalog.acts_as_one() {
-            let full = self
-                .announcement
-                .full
-                .iter()
-                .filter_map(|id| queues.get(*id));
-            presence.full = full.map(|q| q.name().clone()).collect();
-        }
+        let full = self
+            .announcement
+            .full
+            .iter()
+            .filter_map(|id| queues.get(*id));
+        presence.full = full.map(|q| q.name().clone()).collect();
         if self.is_suspended {
             let holding = filled(queues).filter(|q| takes_part(catalog, q) && self.drains(q.id()));
             let names = holding.take(DRAINING_QUEUES_MAX).map(|q| q.name().clone());

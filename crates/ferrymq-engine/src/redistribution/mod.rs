@@ -176,8 +176,7 @@ fn serves_waiting(catalog: &Catalog, queue: &QueueState) -> bool {
             && (!catalog.is_dynamic(queue.id()) || is_own_queue_name(catalog.qmgr(), name))
     };
     takes_part(catalog, queue)
-        || (catalog.acts_as_one()
-            && queue.definition().is_some_and(holds_failed)
+        || (queue.definition().is_some_and(holds_failed)
             && !queue.needs_home(catalog)
             && !queue.is_closed())
 }

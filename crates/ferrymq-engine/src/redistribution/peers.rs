@@ -228,9 +228,7 @@ impl Peers {
     }
 
     pub(super) fn backlogs(&self) -> impl Iterator<Item = (&QueueManagerName, &Backlogs)> {
-        self.presences
-            .iter()
-            .filter_map(|(name, it)| Some((name, it.backlogs.as_ref()?)))
+        self.presences.iter().map(|(name, it)| (name, &it.backlogs))
     }
 
     /// The latest inquiry of a member for a queue, whether or not the member can be reached.

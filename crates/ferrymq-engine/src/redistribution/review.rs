@@ -107,13 +107,6 @@ impl Redistribution {
         self.review_soon(now);
     }
 
-    /// Has the queues searched again, for the messages that could not move in the format of the older release.
-    pub(crate) fn note_upgrade(&mut self, catalog: &Catalog) {
-        if self.is_member() {
-            self.peers.adopt(catalog, true);
-        }
-    }
-
     /// Notes a page of the gets that began before a join or a suspension. Returns whether it was the last.
     pub(crate) fn note_waiting_gets(
         &mut self,
@@ -383,7 +376,7 @@ impl Redistribution {
         now: Timestamp,
     ) -> ScanReview {
         // A restart may have interrupted a recall. No member counts as reachable yet.
-        if !std::mem::replace(&mut self.has_reviewed, true) && catalog.acts_as_one() {
+        if !std::mem::replace(&mut self.has_reviewed, true) {
             for queue in self.peers.blocked().iter().filter_map(|id| queues.get(*id)) {
                 self.scans.recall(queue, true);
             }

@@ -49,7 +49,7 @@ impl Redistribution {
         let is_exclusive = !definition.share
             || definition.default_input_use == DefaultInputUse::Exclusive
             || queue.exclusive();
-        if is_exclusive || !catalog.acts_as_one() || !takes_part(catalog, queue) {
+        if is_exclusive || !takes_part(catalog, queue) {
             return None;
         }
         // A member without a consumer would only send it back, out of order.

@@ -335,11 +335,6 @@ impl Redistribution {
             (sharing.aging).take_if(|(_, since)| !is_within(Some(*since), SHARE_PATIENCE, now));
         let aged = over.map_or(sharing.aged, |(newest, _)| newest);
         sharing.aged = aged;
-        if !catalog.acts_as_one() {
-            sharing.ready.clear();
-            sharing.loads.clear();
-            return true;
-        }
         let mut reviewed = Vec::new();
         let read = |rest| demand.queues(rest).map(|id| (id, queues.get(id)));
         let is_complete = page.visit_nested(

@@ -11,18 +11,15 @@
 use bytes::Bytes;
 use ferrymq_types::{
     CorrelationId, DeliveryCount, InternalProperty, MessageDescriptor, ObjectId, Placement,
-    PropertyValue, Sequence, Timestamp,
+    Sequence, Timestamp,
 };
 
-use crate::catalog::Catalog;
 use crate::entry::{Entry, hash_id};
+use crate::migrate;
 use crate::queues::QueueState;
 
 /// `CorrelId` on a transmission queue of the messages that move. Their own is in the transmission header.
 pub(crate) const MOVING: CorrelationId = CorrelationId::new(*b"FERRYMQ UNIFORM MOVE    ");
-
-/// Release 0.2.0 has the backout count and the due time in this ordinary property.
-const RELEASED_PROPERTY: &str = "mqext.ferrymq.delivery";
 
 /// The delivery state of a message that has moved.
 #[derive(Debug)]
@@ -44,25 +41,15 @@ pub(crate) fn is_dead(descriptor: &MessageDescriptor) -> bool {
         .is_some_and(|it| it.current.is_some())
 }
 
-/// Adds its state to a message that leaves `queue`. Returns `None` if it must have the form of release 0.2.0, which does not fit or cannot hold its binding.
+/// Adds its state to a message that leaves `queue`.
 pub(crate) fn pack(
-    catalog: &Catalog,
     descriptor: &mut MessageDescriptor,
     (queue, sequence): (&QueueState, Sequence),
     entry: &Entry,
-) -> Option<()> {
+) {
     let due = entry.due.map_or(0, Timestamp::as_millis);
     let mut state = [&entry.backout_count.to_be_bytes()[..], &due.to_be_bytes()].concat();
     let is_bound = descriptor.placement() == Placement::Bound && is_dead(descriptor);
-    if !catalog.acts_as_one() {
-        if is_bound {
-            return None;
-        }
-        let is_needed = entry.backout_count > 0 || entry.due.is_some();
-        let value = is_needed.then(|| PropertyValue::Bytes(state.into()));
-        descriptor.properties = descriptor.properties.with(RELEASED_PROPERTY, value).ok()?;
-        return Some(());
-    }
     state.extend(queue.id().get().to_be_bytes());
     state.extend(sequence.get().to_be_bytes());
     state.push(is_bound.into());
@@ -70,17 +57,13 @@ pub(crate) fn pack(
     descriptor
         .properties
         .set_internal(InternalProperty::Delivery, state.into());
-    Some(())
 }
 
 fn packed(descriptor: &MessageDescriptor) -> Option<&Bytes> {
     let properties = &descriptor.properties;
-    properties.internal(InternalProperty::Delivery).or_else(|| {
-        let PropertyValue::Bytes(state) = properties.get(RELEASED_PROPERTY)? else {
-            return None;
-        };
-        Some(state)
-    })
+    properties
+        .internal(InternalProperty::Delivery)
+        .or_else(|| migrate::transit_state(properties))
 }
 
 /// The place that a message has left.
@@ -109,9 +92,7 @@ pub(crate) fn unpack(descriptor: &mut MessageDescriptor) -> DeliveryState {
     }
     let properties = &mut descriptor.properties;
     properties.take_internal(InternalProperty::Delivery);
-    if let Ok(own) = properties.with(RELEASED_PROPERTY, None) {
-        *properties = own;
-    }
+    migrate::remove_transit_state(properties);
     DeliveryState { delivery, pardons }
 }
 

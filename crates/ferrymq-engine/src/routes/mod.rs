@@ -47,10 +47,8 @@ pub(crate) struct Wish {
     pub(crate) place: Option<ChannelName>,
     /// Whether the choice is for good.
     pub(crate) is_fixed: bool,
-    /// Another member of the uniform cluster has accepted it, so it may exceed `MAXDEPTH`.
+    /// Another member of the uniform cluster has accepted it and checked `PUT` of the shared definitions. It may exceed `MAXDEPTH`.
     pub(crate) is_accepted: bool,
-    /// That member has also checked `PUT` of the shared definitions.
-    pub(crate) was_enabled: bool,
     /// When its handle was opened, and the local queue to which the name led then.
     pub(crate) opened: Option<(Timestamp, Option<ObjectId>)>,
     /// The channels to queue instances without room for the message. Others of the same priority are preferred.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ferrymq_objects::NonPersistentClass;
-use ferrymq_types::{Position, ReasonCode, UnitOfWorkOutcome};
+use ferrymq_types::{ReasonCode, UnitOfWorkOutcome};
 
 use super::harness::{C1, C2, World, definitions, put, put_np, queue_name, unit};
 use super::triggers::under;
@@ -232,25 +232,13 @@ fn a_forced_outcome_is_reported_until_it_is_forgotten() {
 }
 
 #[test]
-fn a_prepare_is_refused_after_a_failed_put_or_before_a_confirmed_upgrade() {
-    for (version, reason, backouts) in [
-        (13, ReasonCode::BACKED_OUT, 1),
-        (12, ReasonCode::NODES_TOO_OLD, 0),
-    ] {
-        let mut w = World::new();
-        w.command_version = version;
-        w.crash_at(Position::ZERO);
-        w.put(put("B", "in"));
-        transfer(&mut w, 1);
-        if version == 13 {
-            w.put_refused(under(1, put("MISSING", "x")));
-        }
-        assert_eq!(w.refusal(C1, prepare(1)), reason);
-        assert_eq!(
-            (w.depth("A"), w.browse("B")[0].backout_count),
-            (0, backouts)
-        );
-    }
+fn a_prepare_is_refused_after_a_failed_put() {
+    let mut w = World::new();
+    w.put(put("B", "in"));
+    transfer(&mut w, 1);
+    w.put_refused(under(1, put("MISSING", "x")));
+    assert_eq!(w.refusal(C1, prepare(1)), ReasonCode::BACKED_OUT);
+    assert_eq!((w.depth("A"), w.browse("B")[0].backout_count), (0, 1));
 }
 
 #[test]

@@ -215,8 +215,6 @@ pub(super) struct World {
     pub(super) engine: Engine,
     pub(super) qmgr: Arc<QueueManager>,
     pub(super) limits: Limits,
-    /// The engine gets it with its next input.
-    pub(super) command_version: u32,
     pub(super) now: Timestamp,
     pub(super) rows: Rows,
     pub(super) journal: Vec<WriteSet>,
@@ -260,7 +258,6 @@ impl World {
             engine,
             qmgr,
             limits,
-            command_version: ferrymq_objects::Command::VERSION,
             now,
             rows,
             journal: Vec::new(),
@@ -300,7 +297,6 @@ impl World {
     }
 
     pub(super) fn input(&mut self, input: Input) {
-        self.engine.raise_command_version(self.command_version);
         let mut effects = Vec::new();
         self.engine.step(self.now, input, &mut effects);
         self.perform(effects);

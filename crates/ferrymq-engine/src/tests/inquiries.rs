@@ -29,7 +29,7 @@ pub(super) fn backlog(bench: &mut Bench, member: &str, queue: &str, answer: Opti
         is_truncated: false,
         answers: answer.into_iter().collect(),
     };
-    announce(bench, member, |it| it.backlogs = Some(backlogs));
+    announce(bench, member, |it| it.backlogs = backlogs);
 }
 
 fn with_backlog() -> Bench {
@@ -179,7 +179,7 @@ fn a_silent_member_delays_one_get_and_no_long_wait() {
         is_truncated: true,
         ..Backlogs::default()
     };
-    announce(&mut bench, "QM2", |it| it.backlogs = Some(backlogs));
+    announce(&mut bench, "QM2", |it| it.backlogs = backlogs);
     let (id, _) = inquire(&mut bench, get("U"));
     assert!(is_held(&mut bench, id));
 }
@@ -224,7 +224,7 @@ fn regression_a_client_that_expects_no_hold_is_held_only_briefly() {
 
 fn listed(bench: &mut Bench) -> Backlogs {
     pass(bench, MOMENT);
-    presence(bench).backlogs.clone().unwrap()
+    presence(bench).backlogs.clone()
 }
 
 /// QM2 asks for the messages with an encoding.

@@ -43,6 +43,7 @@ mod inquire;
 mod isolation;
 mod marks;
 mod member_cost;
+mod migrate;
 mod moved_attempts;
 mod prefetch;
 mod presentation;

@@ -1,13 +1,13 @@
 //! A message that moves between members keeps its failed attempts.
 
-use ferrymq_objects::{AttributeValue, Command, ObjectKind};
+use ferrymq_objects::{AttributeValue, ObjectKind};
 use ferrymq_types::{
     FailureRecord, PROPERTIES_LENGTH_MAX, PROPERTIES_MAX, Properties, Property, PropertyValue,
 };
 
-use super::cluster::{Bench, text, transmission_queue};
+use super::cluster::{Bench, text};
 use super::forwarding::{deliver, set_health};
-use super::harness::{C1, get, put, unit};
+use super::harness::{C1, put, unit};
 use super::isolation::batch;
 use super::redistribution::{arrive, bench, offer, pass};
 use super::sender::MCA;
@@ -194,49 +194,13 @@ fn regression_a_move_neither_isolates_a_message_nor_counts_its_failures_on_other
 }
 
 #[test]
-fn regression_a_message_that_does_not_fit_the_older_format_moves_when_the_upgrade_is_confirmed() {
-    let mut bench = bench();
-    bench.w.command_version = Command::VERSION_OF_UNIFORM_CLUSTERS;
-    bench.w.crash();
-    let ([properties, _], mut full) = (full_properties(), put("U", "full"));
-    full.descriptor.properties = properties;
-    bench.w.put(full);
-    bench.w.put(put("U", "plain"));
-    batch(&mut bench.w, &["U"], 100);
-    bench.w.back_out(C1, unit(100));
-    pass(&mut bench, 2 * POLLING_PERIOD);
-    offer(&mut bench, "QM2", "U", Readiness::Waiting);
-
-    let [plain] = &deliver(&mut bench.w)[..] else {
-        panic!("one message fits");
-    };
-    let released = PropertyValue::Bytes(vec![0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0].into());
-    let expected = Properties::NONE.with("mqext.ferrymq.delivery", Some(released));
-    assert_eq!(plain.message.descriptor.properties, expected.unwrap());
-    pass(&mut bench, POLLING_PERIOD);
-    assert_eq!(bench.w.depth("U"), 1);
-
-    bench.w.command_version = Command::VERSION;
-    pass(&mut bench, MOVE_REST);
-    assert_eq!(bench.w.browse_texts(&transmission_queue("QM2")), ["full"]);
-    bench.w.crash();
-    pass(&mut bench, MOVE_REST);
-    assert_eq!(bench.w.get(get("U")).1.backout_count, 1);
-}
-
-#[test]
-fn regression_a_bound_dead_letter_on_an_ordinary_queue_stays_until_the_upgrade_is_confirmed() {
+fn regression_a_bound_dead_letter_on_an_ordinary_queue_moves_to_a_waiting_consumer() {
     let mut bench = with_threshold(1);
-    bench.w.command_version = Command::VERSION_OF_UNIFORM_CLUSTERS;
-    bench.w.crash();
     bench.w.put(put_at("QM1"));
     batch(&mut bench.w, &["U"], 100);
     bench.w.back_out(C1, unit(100));
     bench.define("QM1", ObjectKind::LocalQueue, "U", &[("BOQNAME", text(""))]);
     offer(&mut bench, "QM2", "BO", Readiness::Waiting);
-    pass(&mut bench, MOVE_REST);
-    assert_eq!(bench.w.depth("BO"), 1);
-    bench.w.command_version = Command::VERSION;
     pass(&mut bench, MOVE_REST);
     assert_eq!(bench.waiting(), [1, 0, 0]);
 }

@@ -331,18 +331,17 @@ fn regression_a_jms_producer_goes_on_when_its_cluster_member_has_left() {
 }
 
 #[test]
-fn regression_a_subscription_takes_a_long_selector_and_stores_it_from_version_13() {
-    for (version, durable, expected) in [(12, false, 0), (12, true, 9015), (13, true, 0)] {
+fn regression_a_subscription_takes_a_long_selector_and_stores_it() {
+    for durable in [false, true] {
         let mut w = World::with(with_models(), Limits::default());
-        w.command_version = version;
         connect_all(&mut w, &[C1]);
         let mut wanted = Box::<JmsSubscription>::default();
         (wanted.topic.string, wanted.durable) = ("prices".to_owned(), durable);
         wanted.name = durable.then(|| "shop:name".to_owned());
         wanted.selector = format!("region = '{}'", "x".repeat(20_000));
         let attach = || Request::Client(ClientRequest::AttachSubscription(wanted.clone()));
-        assert_eq!(reason(&mut w, C1, attach()), expected);
-        if version == 13 {
+        assert_eq!(reason(&mut w, C1, attach()), 0);
+        if durable {
             w.crash();
             connect_all(&mut w, &[C1]);
             let answer = w.answer(C1, attach()).1;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ferrymq_objects::{NonPersistentClass, Queue, TriggerType};
 use ferrymq_types::{
-    AttributeValue, Change, MessageDescriptor, Position, Priority, ReasonCode, UnitOfWorkId,
+    AttributeValue, MessageDescriptor, Position, Priority, ReasonCode, UnitOfWorkId,
 };
 
 use super::dynamic::{made, with_models};
@@ -306,19 +306,6 @@ fn regression_a_begun_purge_resumes_after_every_write_set() {
             w.check();
         }
     }
-}
-
-#[test]
-fn a_purge_stores_no_mark_while_an_older_release_may_take_over() {
-    let mut w = World::new();
-    w.command_version = 12;
-    fill(&mut w, DEEP, || put("A", "old"));
-    assert!(w.answer(C1, clear("A")).1.is_ok());
-    assert!(w.rows.messages.is_empty() && !w.engine.is_purging());
-    let mut changes = w.journal.iter().flat_map(|it| &it.changes);
-    assert!(
-        !changes.any(|it| matches!(it, Change::SetQueue { row, .. } if row.definition.is_some()))
-    );
 }
 
 #[test]

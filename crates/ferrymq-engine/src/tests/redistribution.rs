@@ -80,7 +80,7 @@ fn a_queue_with_its_own_consumer_moves_and_announces_nothing_more() {
     bench.w.get_refused(get.clone());
     pass(&mut bench, PRESENCE_INTERVAL);
     let mut expected = Presence::clone(&presence(&mut bench));
-    expected.backlogs.as_mut().unwrap().queues = [queue_name("U")].into();
+    expected.backlogs.queues = [queue_name("U")].into();
     bench.w.put(put("U", "x"));
     pass(&mut bench, PRESENCE_INTERVAL);
     assert!(bench.w.answer(C2, Request::Get(get.clone())).1.is_ok());

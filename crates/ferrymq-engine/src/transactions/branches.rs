@@ -8,7 +8,6 @@
 use std::ops::Bound::{Excluded, Unbounded};
 
 use bytes::Bytes;
-use ferrymq_objects::Command;
 use ferrymq_types::{
     BodyId, Change, ObjectId, QueueName, QueueRow, ReasonCode, Sequence, Timestamp,
     UnitOfWorkOutcome,
@@ -17,7 +16,6 @@ use ferrymq_types::{
 use super::branch_record::{BRANCH_QUEUE, BranchRecord};
 use super::unit::{LockedMessage, UnitOfWork};
 use crate::api::{BranchCounts, BranchEnd, BranchId, BranchStatus, ConnectionId, Failure, State};
-use crate::catalog::Catalog;
 use crate::journal::Journal;
 use crate::queues::{Cause, Queues};
 use crate::work::{BTreeMap, BTreeSet, VecDeque};
@@ -48,18 +46,8 @@ pub(crate) struct Branches {
 }
 
 impl Branches {
-    pub(crate) fn check_new(
-        &self,
-        catalog: &Catalog,
-        id: &BranchId,
-        unit: &UnitOfWork,
-    ) -> Result<(), Failure> {
-        let (reason, text) = if catalog.command_version() < Command::VERSION_OF_STORE_REVISION_1 {
-            (
-                ReasonCode::NODES_TOO_OLD,
-                "XA needs a confirmed upgrade; see `ferrymq cluster upgrade`",
-            )
-        } else if self.by_id.contains_key(id) {
+    pub(crate) fn check_new(&self, id: &BranchId, unit: &UnitOfWork) -> Result<(), Failure> {
+        let (reason, text) = if self.by_id.contains_key(id) {
             (
                 ReasonCode::XID_IN_USE,
                 "another branch has this Xid; give each transaction manager its own name",

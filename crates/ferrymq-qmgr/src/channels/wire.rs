@@ -317,9 +317,11 @@ impl Assembler {
             return Err(FrameError::Chunks);
         }
         if let Frame::Bind(bind) = &frame {
-            self.fast_count = bind
-                .fast_count
-                .map(|it| FastCount::new(it.id, it.received, it.binds));
+            self.fast_count = bind.fast_count.map(|it| FastCount {
+                id: it.id,
+                received: it.received,
+                binds: it.binds,
+            });
         }
         let (message, following) = match &frame {
             Frame::Message(m) => (&m.message, m.following),

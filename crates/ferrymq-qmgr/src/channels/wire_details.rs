@@ -14,7 +14,7 @@ pub(super) fn to_wire(details: ReceiverDetails) -> pb::ReceiverDetails {
             let cause = match refusal.cause {
                 RefusalCause::TooLarge => pb::RefusalCause::TooLarge,
                 RefusalCause::Undeliverable => pb::RefusalCause::Undeliverable,
-                _ => pb::RefusalCause::Unspecified,
+                RefusalCause::QueueManager => pb::RefusalCause::Unspecified,
             };
             pb::BatchRefusal {
                 cause: cause.into(),
@@ -26,19 +26,24 @@ pub(super) fn to_wire(details: ReceiverDetails) -> pb::ReceiverDetails {
 }
 
 pub(super) fn from_wire(wire: pb::ReceiverDetails) -> ReceiverDetails {
-    let mut details = ReceiverDetails::default();
-    details.fast_received = wire.fast_received;
-    details.is_fast_count_complete = wire.is_fast_count_complete;
-    details.last_committed = wire.last_committed;
-    details.refusal = wire.refusal.map(|refusal| {
+    let refusal = wire.refusal.map(|refusal| {
         let cause = match refusal.cause() {
             pb::RefusalCause::TooLarge => RefusalCause::TooLarge,
             pb::RefusalCause::Undeliverable => RefusalCause::Undeliverable,
             pb::RefusalCause::Unspecified => RefusalCause::QueueManager,
         };
-        BatchRefusal::new(cause, refusal.number, ReasonCode::new(refusal.reason))
+        BatchRefusal {
+            cause,
+            number: refusal.number,
+            reason: ReasonCode::new(refusal.reason),
+        }
     });
-    details
+    ReceiverDetails {
+        fast_received: wire.fast_received,
+        is_fast_count_complete: wire.is_fast_count_complete,
+        last_committed: wire.last_committed,
+        refusal,
+    }
 }
 
 #[cfg(test)]

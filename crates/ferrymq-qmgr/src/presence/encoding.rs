@@ -125,7 +125,7 @@ pub(super) fn encode(presence: &Presence, started: Timestamp) -> Bytes {
         full: encode_names(&presence.full),
         lacks_space: presence.lacks_space,
         draining: encode_names(&presence.draining),
-        backlogs: presence.backlogs.as_ref().map(encode_backlogs),
+        backlogs: Some(encode_backlogs(&presence.backlogs)),
     };
     wire.encode_to_vec().into()
 }
@@ -173,7 +173,11 @@ pub(super) fn decode(value: &[u8]) -> Option<Presence> {
     presence.draining = decode_names(&wire.draining)?;
     presence.full = decode_names(&wire.full)?;
     presence.lacks_space = wire.lacks_space;
-    presence.backlogs = wire.backlogs.as_ref().and_then(decode_backlogs);
+    presence.backlogs = wire
+        .backlogs
+        .as_ref()
+        .and_then(decode_backlogs)
+        .unwrap_or_default();
     Some(presence)
 }
 
@@ -238,7 +242,7 @@ mod tests {
         filled.answers.insert((queue.clone(), member), 9);
         let mut presence = Presence::new(ClusterName::new("C").unwrap());
         presence.offers.insert(queue, offer);
-        for backlogs in [None, Some(Backlogs::default()), Some(filled)] {
+        for backlogs in [Backlogs::default(), filled] {
             presence.backlogs = backlogs;
             assert_eq!(
                 decode(&encode(&presence, Timestamp::ZERO)).as_ref(),

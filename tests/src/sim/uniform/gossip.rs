@@ -5,7 +5,6 @@ use std::sync::Arc;
 use ferrymq_engine::{ClientReply, ClientRequest, Presence, Reply, Request};
 
 use super::{Client, Event, World};
-use crate::invariants::Check;
 use crate::sim::runtime::{Answer, Asker, RUNTIME, Run, member_name};
 
 impl World {
@@ -36,12 +35,6 @@ impl World {
         }
     }
 
-    pub(super) fn set_inquiries(&mut self, has_inquiries: bool) -> Check {
-        self.scenario.has_inquiries = has_inquiries;
-        (0..self.members.len()).for_each(|member| self.tell_others(member));
-        self.advance(1_000)
-    }
-
     fn gossip_later(&mut self, to: usize, from: usize) {
         let longest = if self.dice.percent(2) { 900 } else { 150 };
         let delay = self.dice.between(10, longest);
@@ -51,10 +44,7 @@ impl World {
     pub(super) fn gossip(&mut self, to: usize, from: usize) {
         let is_heard = !self.members[to].is_cut_off && !self.members[from].is_cut_off;
         let source = self.run_of(from).filter(|_| is_heard);
-        let mut presence = source.and_then(|_| self.scenario.presences[from].clone());
-        if let Some(presence) = presence.as_mut().filter(|_| !self.scenario.has_inquiries) {
-            Arc::make_mut(presence).backlogs = None;
-        }
+        let presence = source.and_then(|_| self.scenario.presences[from].clone());
         if let Some(run) = self.run_of(to) {
             let request = ClientRequest::SetPresence(member_name(from), presence);
             self.ask(run, RUNTIME, Request::Client(request), Asker::Nobody);

@@ -53,8 +53,7 @@ impl World {
         for member in 0..self.members.len() {
             self.start(member)?;
         }
-        let has_inquiries = self.dice.percent(75);
-        self.set_inquiries(has_inquiries)?;
+        self.advance(1_000)?;
         self.produce_order(self.run_of(0).expect("all members run"));
         let members = self.dice.pick(&[1, 2, 2, 3, 3]);
         let share = self.dice.pick(&[0, 0, 50, 100]);
@@ -87,7 +86,7 @@ impl World {
         }
         let (disk, moves) = (self.disk_delay, self.scenario.statistics.moves);
         let what = format!(
-            "{moves} moves; pause {pause}, disk {disk}, inquiries {has_inquiries}, suspended {suspended:?}, bystanders {has_bystanders}, {programs:?}"
+            "{moves} moves; pause {pause}, disk {disk}, suspended {suspended:?}, bystanders {has_bystanders}, {programs:?}"
         );
         violated("nothing_lost_or_stranded", what)
     }

@@ -76,7 +76,6 @@ fn simulate(
     let metadata = definitions::uniform_cluster(members, &mut dice);
     let scenario = Uniform {
         presences: vec![None; members],
-        has_inquiries: true,
         consumers: Vec::new(),
         jobs: Vec::new(),
         ledger: Ledger::default(),
@@ -124,8 +123,6 @@ enum Event {
 struct Uniform {
     /// What each member has published last.
     presences: Vec<Option<Arc<Presence>>>,
-    /// If not, gossip leaves out the backlogs, as for members of release 0.2.0.
-    has_inquiries: bool,
     consumers: Vec<Consumer>,
     jobs: Vec<jobs::Job>,
     ledger: Ledger,

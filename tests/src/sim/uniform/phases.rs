@@ -22,11 +22,8 @@ impl World {
         }
         self.work_with_faults()?;
         self.rest_without_consumers()?;
-        // Claims move a message once. With inquiries, each of the three consumers that want it may get it as a share.
-        for (has_inquiries, moves) in [(false, 1), (true, 3)] {
-            self.set_inquiries(has_inquiries)?;
-            self.attract_without_consuming(moves)?;
-        }
+        self.advance(1_000)?;
+        self.attract_without_consuming()?;
         self.consume_everything()?;
         self.share_work(&[(1, Habit::Hangs), (2, Habit::Waits)], 10, 5_000)?;
         self.share_work(&[(1, Habit::Hangs), (DRAINED, Habit::Waits)], 40, 15_000)?;
@@ -85,7 +82,7 @@ impl World {
     }
 
     /// Consumers that take nothing leave the messages free to move again, but after their first gets nothing attracts them.
-    fn attract_without_consuming(&mut self, moves: u32) -> Check {
+    fn attract_without_consuming(&mut self) -> Check {
         self.dismiss_consumers();
         self.advance(4_000)?;
         self.scenario
@@ -97,9 +94,8 @@ impl World {
             self.arrive(member, wants, Habit::Hangs);
         }
         self.advance(4_000)?;
-        self.scenario
-            .ledger
-            .check_moves("to new consumers", moves)?;
+        // Each of the three consumers that want a message may get it as a share.
+        self.scenario.ledger.check_moves("to new consumers", 3)?;
         self.advance(4_000)?;
         self.scenario.ledger.check_moves("to steady consumers", 1)
     }

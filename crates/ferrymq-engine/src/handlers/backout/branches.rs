@@ -22,11 +22,7 @@ impl BackoutHandler<'_> {
             .transactions
             .get(id)
             .ok_or(ReasonCode::UOW_NOT_AVAILABLE)?;
-        if let Err(why) = self
-            .transactions
-            .branches()
-            .check_new(self.catalog, &branch, open)
-        {
+        if let Err(why) = self.transactions.branches().check_new(&branch, open) {
             let cause = AttributedCause {
                 // These refuse every branch, and must not turn a whole queue into dead letters.
                 released: [ReasonCode::NODES_TOO_OLD, ReasonCode::LIMIT_EXCEEDED]

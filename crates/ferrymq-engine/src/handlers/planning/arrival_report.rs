@@ -21,7 +21,7 @@ impl PlanningHandler<'_> {
         moved: &mut MessageDescriptor,
     ) {
         let due = (self.queues).due_arrival_report(self.catalog, queue, &row.descriptor);
-        mark_arrival(self.catalog, moved, due == RequestedReport::No);
+        mark_arrival(moved, due == RequestedReport::No);
     }
 
     /// Makes the report that is due when the message in `row` moves from `queue` to `target`, and reserves its room in the plan.
@@ -60,12 +60,7 @@ impl PlanningHandler<'_> {
             };
             self.reserve_bytes(room, false, plan)?;
         }
-        if self.catalog.stores_internal_properties() {
-            mark_arrival(self.catalog, descriptor, true);
-        } else {
-            // An undo would make the report due again.
-            descriptor.report = descriptor.report.without_arrival();
-        }
+        mark_arrival(descriptor, true);
         Ok(report)
     }
 

@@ -43,7 +43,7 @@ impl PlanningHandler<'_> {
             Replacement::Put(_) | Replacement::Publication(_) => None,
         };
         // The edited version reports in its place, also if an undo brings the original back.
-        mark_arrival(self.catalog, &mut moving.row.descriptor, true);
+        mark_arrival(&mut moving.row.descriptor, true);
         let note = Note {
             message_id: moving.entry.message_id,
             from: moving.from.clone(),

@@ -162,8 +162,7 @@ impl PlanningHandler<'_> {
         record.die(death, count);
         // The queue that it stopped may have ended.
         record.faulted = false;
-        self.queues
-            .note_subscriber(self.catalog, queue, &mut record);
+        self.queues.note_subscriber(queue, &mut record);
         if to.is_some() {
             note_route(self.catalog, &mut record, q.name());
         }

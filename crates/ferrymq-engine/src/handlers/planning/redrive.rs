@@ -521,8 +521,7 @@ impl PlanningHandler<'_> {
                 self.death_by_order(step.now, &moving, order.who),
                 moving.entry.backout_count,
             );
-            self.queues
-                .note_subscriber(self.catalog, moving.queue, &mut record);
+            self.queues.note_subscriber(moving.queue, &mut record);
         }
         record.removed = Some(Box::new(Removal {
             from,
@@ -566,8 +565,7 @@ impl PlanningHandler<'_> {
         let mut failed = moving.entry.backout_count;
         if record.current.is_none() && !has_header {
             record.die(self.death_by_order(now, moving, order.who), failed);
-            self.queues
-                .note_subscriber(self.catalog, moving.queue, &mut record);
+            self.queues.note_subscriber(moving.queue, &mut record);
             failed = 0;
         }
         match order.way {

@@ -78,7 +78,7 @@ impl PlanningHandler<'_> {
             expires_at: descriptor.expires_at,
             before,
         });
-        undo_state::attach(state, &mut sent, self.catalog.command_version());
+        undo_state::attach(state, &mut sent);
         sent
     }
 

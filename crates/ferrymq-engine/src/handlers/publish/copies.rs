@@ -455,7 +455,7 @@ impl CopyHandler<'_> {
             let here = &self.catalog.qmgr().attributes.name;
             record_header(&mut descriptor, &header, here, self.catalog.myself());
             if let Some(record) = &mut descriptor.failure {
-                self.queues.note_subscriber(self.catalog, queue, record);
+                self.queues.note_subscriber(queue, record);
             }
         }
         if descriptor.message_id.is_none() {

@@ -117,7 +117,7 @@ impl PutHandler<'_> {
         let qmgr = Arc::clone(self.catalog.qmgr());
         let mut wish = self.connections.wish(connection, &put);
         if wish.has_travelled && self.is_from_member(connection) {
-            (wish.is_accepted, wish.was_enabled) = (true, self.catalog.acts_as_one());
+            wish.is_accepted = true;
         }
         let last = (&put.descriptor, last_check(&put.descriptor, &wish));
         let mut route = routing_handler!(self).route(&qmgr, (&name, &wish), last, step.now);
@@ -391,7 +391,7 @@ pub(crate) fn recognise_dead_letter(
             (&mut put.descriptor.failure, connections.user(connection))
         {
             note_refusal(record, put.descriptor.message_type, &receiver.row, user);
-            catalog.drop_newer_fields(record);
+            catalog.complete_record_names(record);
         }
     }
 }

@@ -22,8 +22,7 @@ impl PutHandler<'_> {
         };
         let descriptor = &put.descriptor;
         let is_refused = if self.is_from_member(connection) {
-            self.catalog.acts_as_one()
-                && records_decide(self.catalog.qmgr())
+            records_decide(self.catalog.qmgr())
                 && !is_topic_admitted(&descriptor.properties, &to.topic)
         } else {
             let since = Since::recorded(&descriptor.properties, &alias.queue);

@@ -1,6 +1,5 @@
 //! Runs purges, and deletes the dynamic queues that they have emptied.
 
-use ferrymq_objects::Command;
 use ferrymq_types::{AccountReason, ObjectId, Position, ReasonCode, Sequence};
 
 use super::QueueAdminHandler;
@@ -19,13 +18,7 @@ impl QueueAdminHandler<'_> {
     ) {
         let last = Sequence::new(self.journal.last_sequence());
         self.queues.begin_purge(id, last, who, waiter);
-        if self.catalog.command_version() < Command::VERSION_OF_STORE_REVISION_1 {
-            // An older release may take over, and resumes no purge. All removals must precede the next put in the journal.
-            while self.queues.purge_needs_mark(id) && self.queues.is_purged(id, last) {
-                self.purge_page(step, id);
-                self.queues.renew_purge_page();
-            }
-        } else if self.queues.purge_needs_mark(id) {
+        if self.queues.purge_needs_mark(id) {
             self.queues.mark_purge(self.journal, step, id, who);
         }
         self.purge_page(step, id);

@@ -66,7 +66,7 @@ fn inherit_record(catalog: &Catalog, record: &mut FailureRecord, is_bound: bool)
     // Jobs and removals belong to one queue manager.
     (record.sent, record.removed) = (None, None);
     if let Some(done) = &mut record.intervention {
-        if let Some(moved) = done.moved.as_mut().filter(|_| catalog.acts_as_one())
+        if let Some(moved) = done.moved.as_mut()
             && let Some(state) = moved
                 .before
                 .intervention
@@ -87,7 +87,7 @@ fn inherit_record(catalog: &Catalog, record: &mut FailureRecord, is_bound: bool)
         }
     }
     inherit_death(catalog.qmgr(), record, is_bound);
-    catalog.drop_newer_fields(record);
+    catalog.complete_record_names(record);
 }
 
 impl RedistributeHandler<'_> {

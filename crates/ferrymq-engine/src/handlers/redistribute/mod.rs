@@ -256,13 +256,8 @@ impl RedistributeHandler<'_> {
         let name = queue.name().clone();
         for ((key, entry), row) in parcel.iter().zip(&mut rows) {
             let length = u64::from(entry.length).saturating_add(HEADER_BYTES);
-            let packed = transit::pack(
-                self.catalog,
-                &mut row.descriptor,
-                (queue, key.sequence),
-                entry,
-            );
-            if packed.is_none() || self.queues.check_room(&way, length).is_err() {
+            transit::pack(&mut row.descriptor, (queue, key.sequence), entry);
+            if self.queues.check_room(&way, length).is_err() {
                 return;
             }
         }

@@ -68,21 +68,19 @@ impl RedriveHandler<'_> {
             .check_room(&target, message.data_length() as u64)?;
         // The messages reach the queue only when the plan is carried out.
         planning_handler!(self).reserve_room(&target, plan)?;
-        self.catalog
-            .drop_newer_properties(&mut message.descriptor.properties);
         if Known::of(&message.descriptor, &message.header).is_some() {
             message.descriptor.failure.get_or_insert_default();
         } else if message.descriptor.properties.has_arrived().is_none()
             && message.descriptor.format != MessageDescriptor::FORMAT_TRANSMISSION_HEADER
         {
             // It was exported from its destination.
-            mark_arrival(self.catalog, &mut message.descriptor, true);
+            mark_arrival(&mut message.descriptor, true);
         }
         if let Some(record) = &mut message.descriptor.failure {
             // These belong to the place where the message was exported.
             (record.sent, record.removed, record.faulted) = (None, None, false);
             record.set_intervention(Some(restored(step.now, None)));
-            self.catalog.drop_newer_fields(record);
+            self.catalog.complete_record_names(record);
         }
         plan.notes.push(Note {
             message_id: message.descriptor.message_id,

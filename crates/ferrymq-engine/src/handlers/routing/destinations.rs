@@ -41,7 +41,7 @@ impl RoutingHandler<'_> {
             }
             let own = &descriptor.properties;
             let mut addressed = own.clone();
-            self.catalog.set_destination(&mut addressed, queue);
+            addressed.set_destination(queue);
             length = length
                 .saturating_add(TransmissionHeader::LENGTH as u64)
                 .saturating_add(addressed.length().saturating_sub(own.length()) as u64);
@@ -206,7 +206,7 @@ pub(crate) fn on_way_as_dead(
         descriptor.record_expiry();
         descriptor.expires_at = None;
         if let Some(record) = &mut descriptor.failure {
-            catalog.drop_newer_fields(record);
+            catalog.complete_record_names(record);
         }
     }
     on_its_way(catalog, step, way, (descriptor, header))

@@ -45,7 +45,7 @@ impl RoutingHandler<'_> {
         to: &QueueManagerName,
     ) -> Result<(), Failure> {
         let qmgr = self.catalog.qmgr();
-        if !self.catalog.acts_as_one() || !qmgr.uniform_peers().any(|m| m.queue_manager == *to) {
+        if !qmgr.uniform_peers().any(|m| m.queue_manager == *to) {
             return Ok(());
         }
         let Ok(here) = qmgr.resolve_for_output(queue, Some(&qmgr.attributes.name)) else {

@@ -142,7 +142,7 @@ impl RoutingHandler<'_> {
             .path
             .iter()
             .filter(|q| q.base().put == Enabled::No);
-        if let Some(inhibited) = disabled.find(|q| !(wish.was_enabled && is_shared(q))) {
+        if let Some(inhibited) = disabled.find(|q| !(wish.is_accepted && is_shared(q))) {
             return Err(Failure::of(
                 ReasonCode::PUT_INHIBITED,
                 &inhibited.base().name,
@@ -163,7 +163,7 @@ impl RoutingHandler<'_> {
                 return Err(Failure::of(ReasonCode::UNEXPECTED_ERROR, &target.queue));
             }
         };
-        if let Some((queue, member)) = remote.as_ref().filter(|_| !wish.was_enabled) {
+        if let Some((queue, member)) = remote.as_ref().filter(|_| !wish.is_accepted) {
             self.check_enabled_on(queue, member)?;
         }
         // A shared queue has its defaults on every member. Those of the transmission queue would make a message non-persistent.
@@ -290,9 +290,7 @@ impl RoutingHandler<'_> {
             return Err(ReasonCode::PROPERTIES_TOO_BIG.into());
         }
         if let Some((name, _)) = &route.remote
-            && let Err(reason) = self
-                .catalog
-                .addressed_properties(&descriptor.properties, name)
+            && let Err(reason) = descriptor.properties.with_destination(name)
         {
             let text = "this queue's name travels as one more property, which exceeds their limit; use fewer or shorter properties";
             return Err(Failure::of(reason, name).explained(text));
@@ -416,7 +414,7 @@ pub(crate) fn with_transmission_header(
     set_reply_to(catalog, &mut descriptor);
     let mut outer = descriptor.clone();
     presume_putter(catalog, &mut outer);
-    catalog.set_destination(&mut outer.properties, queue);
+    outer.properties.set_destination(queue);
     if outer.put_queue_manager.is_none() {
         outer.put_queue_manager = Some(catalog.qmgr().attributes.name.clone());
     }

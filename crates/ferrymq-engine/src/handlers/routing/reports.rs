@@ -202,7 +202,7 @@ impl RoutingHandler<'_> {
         }
         // For any other message, being on this queue tells that it has arrived.
         if descriptor.failure.is_some() || descriptor.properties.has_arrived().is_some() {
-            mark_arrival(self.catalog, descriptor, true);
+            mark_arrival(descriptor, true);
         }
         self.make_report(
             step,

@@ -7,10 +7,9 @@ mod retained;
 
 use ferrymq_authority::Putter;
 use ferrymq_objects::{
-    Attributes, Command, DefaultInputUse, DefinitionType, Enabled, KeptObject, ModelQueue, Queue,
+    Attributes, DefaultInputUse, DefinitionType, Enabled, KeptObject, ModelQueue, Queue,
     SubscriptionTerms,
 };
-use ferrymq_selector::SELECTOR_LENGTH_MAX;
 use ferrymq_types::{
     AttributeValue, Change, CorrelationId, HomeKey, ObjectId, Position, QueueName, ReasonCode,
 };
@@ -126,8 +125,7 @@ impl SubscriptionHandler<'_> {
                 .iter()
                 .map(|(k, v)| (k.to_owned(), v.clone())),
         );
-        let can_store = self.catalog.command_version() >= Command::VERSION_OF_STORE_REVISION_1;
-        let putter = Putter::take_from(&mut given).filter(|_| can_store);
+        let putter = Putter::take_from(&mut given);
         wanted.attributes = given.into_iter().collect();
         let found = self.topics.number_of(&wanted.name);
         let (number, after) = match found {
@@ -324,15 +322,6 @@ impl SubscriptionHandler<'_> {
             name => name.to_owned(),
         };
         let (terms, mut definition) = self.wanted_terms(wanted, &name)?;
-        if wanted.durable
-            && terms.selector.len() > SELECTOR_LENGTH_MAX
-            && self.catalog.command_version() < Command::VERSION_OF_FULL_NAMES
-        {
-            let text = format!(
-                "a durable subscription's selector can have {SELECTOR_LENGTH_MAX} bytes until the upgrade is confirmed"
-            );
-            return Err(Failure::of(ReasonCode::NODES_TOO_OLD, &name).explained(&text));
-        }
         definition.altered = step.now;
         let attributes = self.topics.attributes(terms.topic.as_str());
         if attributes.subscribe == Enabled::No {

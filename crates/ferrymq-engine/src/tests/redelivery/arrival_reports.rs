@@ -187,13 +187,16 @@ fn regression_any_series_of_failures_moves_and_undos_confirms_the_arrival_once()
     };
     for seed in 1..=400 {
         let (w, chance) = (&mut World::new(), &mut Chance(seed));
-        w.command_version = if seed % 2 == 0 { 12 } else { 13 };
         w.alter_local("A", |queue| queue.backout_threshold = 1);
         bind_as(w, "");
         match chance.below(4) {
             0 => drop(w.put(asking("A", COA))),
-            1 if w.command_version == 13 => drop(w.put(asking("R", COA))),
+            1 => drop(w.put(asking("R", COA))),
             _ => refuse(w, COA),
+        }
+        if seed % 2 == 0 {
+            w.restart_from_release_0_2();
+            bind_as(w, "");
         }
         let (mut has_arrived, mut steps) = (false, Vec::new());
         for id in 1..=12_u8 {
@@ -218,7 +221,6 @@ fn regression_any_series_of_failures_moves_and_undos_confirms_the_arrival_once()
                     continue;
                 }
                 1 => {
-                    w.command_version = 13;
                     w.crash();
                     bind_as(w, "");
                     continue;
@@ -227,7 +229,7 @@ fn regression_any_series_of_failures_moves_and_undos_confirms_the_arrival_once()
                 4 => MoveTo::Queue(queue_name("FIFO")),
                 5 => MoveTo::Queue(queue_name("DLQ")),
                 6 => MoveTo::Queue(queue_name("BO")),
-                7 if w.command_version == 13 => MoveTo::Queue(queue_name("R")),
+                7 => MoveTo::Queue(queue_name("R")),
                 8 if at != REMOVED_QUEUE => PURGE,
                 _ => edit(Some("A"), Duration::ZERO),
             };

@@ -165,13 +165,12 @@ fn scheduled(w: &World, queue: &str, body: &str) -> Put {
 
 /// Failures on `A` wait an hour, those on `B` go to `DLQ` with a header, and those on `FIFO` are held, because its backout queue
 /// takes nothing and `DLQ` has no room for their length.
-fn filled(chance: &mut Chance, persistent_only: bool, command_version: u32) -> World {
+fn filled(chance: &mut Chance, persistent_only: bool) -> World {
     let mut w = if chance.one_in(2) {
         World::new()
     } else {
         World::without_cache()
     };
-    w.command_version = command_version;
     policy(&mut w, "A", |p| {
         p.max_failures = times(5);
         (p.initial_delay, p.max_delay) = (Some(3_600_000), Some(3_600_000));
@@ -246,24 +245,12 @@ fn random_page(chance: &mut Chance, before: &Dump) -> Move {
 
 #[test]
 fn random_operations_and_their_undos_change_nothing() {
-    check_random_operations(&[13]);
-}
-
-#[test]
-fn undos_are_exact_when_both_forms_of_undo_state_are_nested() {
-    check_random_operations(&[12, 13]);
-}
-
-/// The command version changes after each operation. It falls only with a restart.
-fn check_random_operations(versions: &[u32]) {
     let mut undone = BTreeMap::new();
     for seed in 1..=SEEDS {
         let chance = &mut Chance(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
         let restarts = seed % 3 != 0;
-        let w = &mut filled(chance, restarts, versions[0]);
-        let mut versions = versions.iter().cycle();
-        let mut disturb = |w: &mut World, chance: &mut Chance| {
-            w.command_version = *versions.next().unwrap();
+        let w = &mut filled(chance, restarts);
+        let disturb = |w: &mut World, chance: &mut Chance| {
             w.pass(SECOND);
             if restarts && chance.one_in(2) {
                 w.crash();

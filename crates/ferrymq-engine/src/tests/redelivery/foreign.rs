@@ -37,8 +37,8 @@ fn receive(w: &mut World, message: Put) -> bool {
 }
 
 /// QM1 after QM0 has sent it a dead letter for `BO`. It has its own queue `A`, and routes to QM0 and QM3.
-fn arrived(command_version: u32, record: FailureRecord) -> World {
-    let mut w = guarded(command_version);
+fn arrived(record: FailureRecord) -> World {
+    let mut w = guarded();
     w.alter(|qmgr| {
         for (id, name) in [(60, "QM0"), (61, "QM3")] {
             let mut route = local(id, name);
@@ -60,7 +60,7 @@ fn regression_a_remote_backout_queue_has_the_facts_and_retries_with_the_time_lef
         header: false,
     };
     for to in [MoveTo::Origin, by_queue_name] {
-        let w = &mut arrived(13, departed("QM0"));
+        let w = &mut arrived(departed("QM0"));
         let found = w.browse("BO");
         let dead = found[0].message.dead_letter().unwrap();
         assert_eq!((dead.queue(), dead.attempts()), ("A", Some(1)));
@@ -78,7 +78,7 @@ fn regression_a_remote_backout_queue_has_the_facts_and_retries_with_the_time_lef
 
 #[test]
 fn a_dead_letter_that_the_receiver_could_not_deliver_gets_its_facts_back() {
-    let w = &mut arrived(13, departed("QM0"));
+    let w = &mut arrived(departed("QM0"));
     bind_as(w, "");
     let mut dead = carrying("DLQ", departed("QM0"));
     let (descriptor, reason) = (&mut dead.descriptor, ReasonCode::Q_FULL);
@@ -100,7 +100,7 @@ fn no_retry_resolves_a_name_that_the_sender_cannot_vouch_for() {
         .transmission_queue = Some(queue_name("XQ"));
     relayed.mark_foreign(true);
     for record in [departed("QM1"), departed("QM3"), on_route, relayed] {
-        let w = &mut arrived(13, record);
+        let w = &mut arrived(record);
         assert_eq!(operate(w, request("BO", PURGE), 1, None), 1);
         assert_eq!(undo(w, 1), 1);
         let moved = request("BO", MoveTo::Queue(queue_name("DLQ")));
@@ -122,17 +122,11 @@ fn a_partner_supplies_no_undo_state_and_no_authority() {
     let death = claimed.current.as_mut().unwrap();
     death.reason = ReasonCode::NOT_AUTHORIZED;
     (death.by, death.last_consumer) = ("channel IN".into(), "user ".into());
-    let w = &mut arrived(13, claimed);
+    let w = &mut arrived(claimed);
     let kept = record(w, "BO");
     assert_eq!((kept.faulted, kept.removed), (false, None));
     let refused = page(w, request("BO", MoveTo::Origin)).refused;
     assert_eq!(refused[0].1, ReasonCode::NOT_AUTHORIZED);
-}
-
-#[test]
-fn a_record_is_not_stored_before_every_node_can_read_its_mark() {
-    let w = &mut arrived(12, departed("QM0"));
-    assert_eq!(w.browse("BO")[0].message.descriptor.failure, None);
 }
 
 #[test]
@@ -142,7 +136,7 @@ fn a_retry_from_elsewhere_follows_its_subscription_only_with_the_channels_author
     returning.current = None;
     returning.forbid_return();
     for (user, is_allowed) in [("", true), ("partner", false)] {
-        let w = &mut guarded(13);
+        let w = &mut guarded();
         let queue = subscribe(w, "prices.eu", true);
         bind_as(w, user);
         assert_eq!(receive(w, carrying(GONE, returning.clone())), is_allowed);
@@ -161,7 +155,7 @@ fn a_retry_from_elsewhere_follows_its_subscription_only_with_the_channels_author
 
 #[test]
 fn regression_only_a_retry_to_its_origin_takes_the_record_over_a_channel() {
-    let w = &mut arrived(13, departed("QM0"));
+    let w = &mut arrived(departed("QM0"));
     assert_eq!(
         page(w, request("BO", MoveTo::Queue(queue_name("R")))).moved,
         1
@@ -200,7 +194,7 @@ fn regression_a_received_record_is_bounded_and_counts_as_memory() {
     let mut claimed = departed("QM0");
     claimed.current.as_mut().unwrap().cause = "x".repeat(100_000);
     claimed.deaths = vec![claimed.deaths[0].clone(); 1000];
-    let w = &mut guarded(13);
+    let w = &mut guarded();
     bind_as(w, "");
     assert!(receive(w, carrying("BO", claimed)));
     let bytes = w.engine.cache_bytes();

@@ -61,7 +61,6 @@ fn bench(limits: Limits) -> Bench {
             ],
         );
     }
-    b.w.command_version = 13;
     bind_as(&mut b.w, "");
     b
 }

@@ -1,7 +1,7 @@
 //! Dead-letter queues of queues whose names IBM MQ would refuse.
 
 use ferrymq_objects::{AuthorityChecks, Queue};
-use ferrymq_types::{PROPERTIES_MAX, Properties, Property, PropertyValue};
+use ferrymq_types::{Change, PROPERTIES_MAX, Properties, Property, PropertyValue};
 
 use super::exact_undo::operate;
 use super::moves::request;
@@ -11,11 +11,10 @@ use crate::tests::handles::NOTHING;
 use crate::tests::harness::{SAME_HASH, local, remote};
 
 #[test]
-fn a_long_name_is_stored_only_when_every_node_can_read_it() {
+fn an_open_completes_the_adapted_name_that_release_0_2_stored() {
     let source = "orders.notification-email-list";
     let target = queue_name(&format!("DLQ.{source}"));
     let mut w = World::new();
-    w.command_version = 12;
     w.alter(|qmgr| {
         qmgr.queues
             .insert(queue_name(source), Queue::Local(local(40, source)));
@@ -27,14 +26,18 @@ fn a_long_name_is_stored_only_when_every_node_can_read_it() {
     w.put(put(source, "x"));
     fail_once(&mut w, source, 1);
 
-    for (version, checks, stored) in [
-        (12, AuthorityChecks::Disabled, target.mq_name()),
+    for change in w.journal.iter_mut().flat_map(|set| &mut set.changes) {
+        if let Change::SetQueue { row, .. } = change {
+            row.name = row.name.reduced();
+        }
+    }
+
+    for (checks, stored) in [
         // The name in an open could be made to fit the hash and another profile.
-        (13, AuthorityChecks::Enabled, target.mq_name()),
-        (13, AuthorityChecks::Disabled, target.as_str()),
+        (AuthorityChecks::Enabled, target.mq_name()),
+        (AuthorityChecks::Disabled, target.as_str()),
     ] {
         w.alter(|qmgr| qmgr.attributes.authority_checks = checks);
-        w.command_version = version;
         w.crash();
         let open = Request::Open {
             name: ObjectName::local(target.clone()),
@@ -55,10 +58,9 @@ fn a_long_name_is_stored_only_when_every_node_can_read_it() {
 }
 
 /// `R` leads to the first of two names with one hash, and a local queue has the second.
-fn with_long_remote(command_version: u32) -> World {
+fn with_long_remote() -> World {
     let [there, here] = SAME_HASH;
     let mut w = World::new();
-    w.command_version = command_version;
     w.alter(|qmgr| {
         let mut far = remote(8, "R");
         far.remote_name = Some(queue_name(there));
@@ -70,30 +72,24 @@ fn with_long_remote(command_version: u32) -> World {
 }
 
 #[test]
-fn regression_a_full_destination_is_stored_from_version_13_or_the_put_is_refused() {
+fn regression_a_full_destination_is_stored_or_the_put_is_refused() {
     let property = |n| Property {
         name: format!("p{n}"),
         value: PropertyValue::String(String::new()),
     };
-    for (version, refusal) in [(12, None), (13, Some(ReasonCode::PROPERTIES_TOO_BIG))] {
-        let mut w = with_long_remote(version);
-        w.put(put("R", "x"));
-        let waiting = w.browse("XQ");
-        assert_eq!(
-            waiting[0].message.descriptor.properties.is_empty(),
-            version == 12
-        );
-        let mut full = put("R", "y");
-        full.descriptor.properties =
-            Properties::new((0..PROPERTIES_MAX).map(property).collect()).unwrap();
-        let answer = w.answer(C1, Request::Put(Box::new(full))).1;
-        assert_eq!(answer.err().map(|it| it.reason), refusal);
-    }
+    let mut w = with_long_remote();
+    w.put(put("R", "x"));
+    let waiting = w.browse("XQ");
+    assert!(!waiting[0].message.descriptor.properties.is_empty());
+    let mut full = put("R", "y");
+    full.descriptor.properties =
+        Properties::new((0..PROPERTIES_MAX).map(property).collect()).unwrap();
+    assert_eq!(w.put_refused(full), ReasonCode::PROPERTIES_TOO_BIG);
 }
 
 #[test]
 fn regression_a_message_that_expires_on_a_transmission_queue_keeps_its_full_names() {
-    let mut w = with_long_remote(13);
+    let mut w = with_long_remote();
     policy(&mut w, "orders.>", |p| {
         p.expiry_action = Some(ExpiryAction::ExpiryQueue);
         p.expiry_name = Some(Some(queue_name("LATE")));
@@ -116,7 +112,7 @@ fn regression_a_message_that_expires_on_a_transmission_queue_keeps_its_full_name
 #[test]
 fn regression_a_stored_message_with_full_properties_can_leave_for_a_long_remote_name() {
     for is_backout in [true, false] {
-        let (mut w, mut full) = (with_long_remote(13), put("A", "x"));
+        let (mut w, mut full) = (with_long_remote(), put("A", "x"));
         let [properties, _] = crate::tests::moved_attempts::full_properties();
         full.descriptor.properties = properties.clone();
         w.put(full);

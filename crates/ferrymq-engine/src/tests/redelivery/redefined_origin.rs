@@ -55,11 +55,7 @@ pub(super) fn grant(qmgr: &mut QueueManager, profile: &str, entity: Entity, allo
 
 /// A world with a dead letter of `user` for `OUT`, to which `payments` may put now.
 fn dead_letter(how: Unchecked, reason: ReasonCode, user: &str, now: (Name, Records)) -> World {
-    let mut w = guarded(if how == Unchecked::BeforeConfirmation {
-        12
-    } else {
-        13
-    });
+    let mut w = guarded();
     if how != Unchecked::HeaderOnly {
         bind_as(&mut w, "");
     }
@@ -77,7 +73,9 @@ fn dead_letter(how: Unchecked, reason: ReasonCode, user: &str, now: (Name, Recor
     );
     w.done_put(C2, Request::Put(Box::new(message)));
 
-    w.command_version = 13;
+    if how == Unchecked::BeforeConfirmation {
+        w.restart_from_release_0_2();
+    }
     let later = w.now.saturating_add(SECOND);
     w.alter(|qmgr| {
         if how == Unchecked::AutomaticChannel {
@@ -197,23 +195,26 @@ pub(super) fn define_out(w: &mut World, time: Timestamp, granted: &str) {
 
 #[test]
 fn a_retry_checks_the_putter_only_for_a_redefined_name() {
-    for version in [12, 13] {
+    for is_old in [true, false] {
         for is_new in [false, true] {
             for granted in ["OUT", "VIA", "OTHER"] {
-                let w = &mut guarded(version);
+                let w = &mut guarded();
                 let mut message = put("DLQ", "x");
                 let (d, full) = (&mut message.descriptor, ReasonCode::Q_FULL);
                 putter(w).record_in(&mut d.properties);
                 message.header =
                     DeadLetterHeader::wrap(d, &message.header, full, "OUT", "QM1", "app", w.now);
                 w.done_put(C1, Request::Put(Box::new(message)));
+                if is_old {
+                    w.restart_from_release_0_2();
+                }
                 let later = w.now.saturating_add(SECOND);
                 define_out(w, if is_new { later } else { Timestamp::ZERO }, granted);
 
-                // An older release could not read the putter.
-                let is_allowed = !is_new || version == 13 && granted != "OTHER";
+                // An older release did not store the putter.
+                let is_allowed = !is_new || !is_old && granted != "OTHER";
                 let retried = operate(w, request("DLQ", MoveTo::Origin), 1, None);
-                assert_eq!(retried == 1, is_allowed, "{version} {is_new} {granted}");
+                assert_eq!(retried == 1, is_allowed, "{is_old} {is_new} {granted}");
             }
         }
     }
@@ -223,7 +224,7 @@ fn a_retry_checks_the_putter_only_for_a_redefined_name() {
 fn a_report_needs_its_putters_authority_whatever_the_put_time_says() {
     const COD: u32 = 0x800;
     for granted in ["OUT", "VIA", "OTHER"] {
-        let w = &mut guarded(13);
+        let w = &mut guarded();
         define_out(w, w.now, granted);
         let mut message = put("A", "x");
         message.context = Context::SetAll;
@@ -249,7 +250,7 @@ fn regression_the_time_in_an_applications_own_header_does_not_spare_its_retry() 
         .into_iter()
         .flat_map(|it| [(it, false), (it, true)])
     {
-        let w = &mut guarded(13);
+        let w = &mut guarded();
         let mut message = put("DLQ", "x");
         let (d, full) = (&mut message.descriptor, ReasonCode::Q_FULL);
         let future = w.now.saturating_add(Duration::from_hours(1));
@@ -273,7 +274,7 @@ fn regression_the_time_in_an_applications_own_header_does_not_spare_its_retry() 
 #[test]
 fn regression_a_handle_follows_its_alias_to_another_queue_only_with_authority() {
     for (is_replaced, granted) in [(false, "OTHER"), (true, "OTHER"), (true, "VIA")] {
-        let w = &mut guarded(13);
+        let w = &mut guarded();
         define_out(w, Timestamp::ZERO, granted);
         let output = OpenOptions {
             output: true,
@@ -298,7 +299,7 @@ fn regression_a_handle_follows_its_alias_to_another_queue_only_with_authority() 
 
 #[test]
 fn regression_the_user_of_a_deleted_channel_is_still_checked() {
-    let w = &mut guarded(13);
+    let w = &mut guarded();
     bind_as(w, "partner");
     let mut message = put("DLQ", "x");
     let (descriptor, reason) = (&mut message.descriptor, ReasonCode::Q_FULL);

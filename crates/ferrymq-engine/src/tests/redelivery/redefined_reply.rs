@@ -52,7 +52,7 @@ fn payments() -> Entity {
 fn regression_a_reply_to_alias_covers_a_new_queue_only_while_it_leads_there_and_is_granted() {
     for is_new in [false, true] {
         for (target, granted) in [("OUT", "REPLY"), ("OUT", "OTHER"), ("B", "REPLY")] {
-            let w = &mut guarded(13);
+            let w = &mut guarded();
             let point = |w: &mut World, target| {
                 let mut alias = remote(902, "REPLY");
                 alias.remote_name = Some(queue_name(target));
@@ -84,11 +84,11 @@ fn regression_a_reply_to_alias_covers_a_new_queue_only_while_it_leads_there_and_
 #[test]
 fn regression_the_report_of_a_message_without_a_putter_does_not_enter_a_new_closed_queue() {
     for is_new in [false, true] {
-        let w = &mut guarded(12);
+        let w = &mut guarded();
         let mut message = asking(w, ("OUT", ""));
         putter(w).record_put(&w.qmgr, &mut message.descriptor, w.now);
         w.put(message);
-        w.command_version = 13;
+        w.restart_from_release_0_2();
         define_out(w, w.now.saturating_add(SECOND * u32::from(is_new)), "OUT");
         let allow = allow(Entity::Principal("app".into()));
         assert_eq!(is_delivered(w, "OUT", allow), !is_new);
@@ -98,7 +98,7 @@ fn regression_the_report_of_a_message_without_a_putter_does_not_enter_a_new_clos
 #[test]
 fn regression_a_permanent_dynamic_queue_counts_if_it_was_created_after_the_put() {
     for is_new in [false, true] {
-        let w = &mut guarded(13);
+        let w = &mut guarded();
         let mut message = asking(w, ("OUT", ""));
         putter(w).record_put(&w.qmgr, &mut message.descriptor, w.now);
         w.put(message);
@@ -124,7 +124,7 @@ fn regression_a_relayed_message_reports_to_a_new_third_queue_manager_with_its_pu
     for case in 0..32 {
         let [is_new, returns, has_putter, is_granted, was_local] =
             [1, 2, 4, 8, 16].map(|it| case & it != 0);
-        let w = &mut guarded(13);
+        let w = &mut guarded();
         let mut message = asking(w, ("REPLY", "XQ"));
         let d = &mut message.descriptor;
         d.put_queue_manager = Some(qmgr_name(if returns { "XQ" } else { "QM0" }));
@@ -215,7 +215,7 @@ fn regression_a_report_enters_a_later_temporary_queue_only_of_its_putter_or_with
         ("other", "OUT", true),
         ("other", "OTHER", false),
     ] {
-        let w = &mut guarded(13);
+        let w = &mut guarded();
         w.alter(|qmgr| {
             qmgr.queues = crate::tests::dynamic::with_models().queues;
             grant(qmgr, granted, payments(), &[Authority::Put]);

@@ -14,9 +14,8 @@ use crate::tests::sender::{MCA, open, take};
 use crate::{DeadLetterRequest, Edited, MoveTo, Put};
 
 /// `R` leads to a partner's QM2 over `XQ`. The transmission queue `QM2` leads to our own.
-fn two_routes(command_version: u32) -> World {
+fn two_routes() -> World {
     let mut w = World::new();
-    w.command_version = command_version;
     w.alter(|qmgr| {
         let mut own = local(60, "QM2");
         own.usage = Usage::Transmission;
@@ -107,7 +106,7 @@ const RETRIES: [(&str, Act); 8] = [
         retry(w);
     }),
     ("import", |w| {
-        let mut old = std::mem::replace(w, two_routes(13));
+        let mut old = std::mem::replace(w, two_routes());
         export_to(&mut old, w);
         retry(w);
     }),
@@ -143,33 +142,33 @@ const RETRIES: [(&str, Act); 8] = [
 
 #[test]
 fn regression_every_retry_uses_the_transmission_queue_on_which_the_message_failed() {
-    let failures: [(&str, u32, Act); 6] = [
-        ("refused", 13, refuse_persistent),
-        ("refused under release 0.2.0", 12, |w| {
+    let failures: [(&str, Act); 6] = [
+        ("refused", refuse_persistent),
+        ("refused under release 0.2.0", |w| {
             refuse_persistent(w);
+            w.restart_from_release_0_2();
             assert_eq!(record(w, "DLQ").intervention, None);
         }),
-        ("sender deleted", 13, |w| {
+        ("sender deleted", |w| {
             refuse_persistent(w);
             delete_sender(w);
         }),
-        ("fast", 13, |w| {
+        ("fast", |w| {
             refuse(w, put_np("R", "payment"));
             delete_sender(w);
         }),
-        ("expired", 13, expire),
-        ("backed out", 13, |w| {
+        ("expired", expire),
+        ("backed out", |w| {
             w.alter_local("XQ", |q| q.backout_threshold = 1);
             w.put(put("R", "payment"));
             fail_once(w, "XQ", 1);
         }),
     ];
-    for (failure, version, fail) in failures {
+    for (failure, fail) in failures {
         for (way, retry) in RETRIES {
-            let w = &mut two_routes(version);
+            let w = &mut two_routes();
             fail(w);
             assert_eq!(w.depth("DLQ"), 1, "{failure}");
-            w.command_version = 13;
             retry(w);
             assert_on_its_route(w, &format!("{failure}, {way}"));
         }
@@ -178,7 +177,7 @@ fn regression_every_retry_uses_the_transmission_queue_on_which_the_message_faile
 
 #[test]
 fn a_retry_takes_no_other_route_when_its_own_is_closed_or_gone() {
-    let w = &mut two_routes(13);
+    let w = &mut two_routes();
     refuse_persistent(w);
     w.alter_local("XQ", |q| q.base.put = Enabled::No);
     assert_eq!(refusal_of_retry(w), ReasonCode::PUT_INHIBITED);
@@ -203,8 +202,9 @@ fn an_unrecorded_route_is_not_guessed_among_several() {
         delete_sender(w);
     }];
     for fail in failures {
-        let w = &mut two_routes(12);
+        let w = &mut two_routes();
         fail(w);
+        w.restart_from_release_0_2();
         assert_eq!(refusal_of_retry(w), ReasonCode::UNKNOWN_XMIT_Q);
         run(w, "DLQ", MoveTo::Queue(queue_name("R")), 1);
         assert_on_its_route(w, "named");
@@ -235,7 +235,7 @@ fn a_retry_does_not_strand_a_cluster_publication_without_a_topic() {
 
 /// Takes the dead letter that waits on the transmission queue `QM2` to a queue manager of this name, as a channel does.
 fn carry_to(name: &str, from: &mut World) -> World {
-    let mut to = two_routes(13);
+    let mut to = two_routes();
     to.alter(|qmgr| {
         qmgr.attributes.name = qmgr_name(name);
         qmgr.queues.remove(&queue_name("R"));
@@ -255,7 +255,7 @@ fn carry_to(name: &str, from: &mut World) -> World {
 
 /// Lets a message fail, and sends its dead letter towards `QM2`, by a forward or through a remote `DEADQ`.
 fn sent_away(fail: Act, is_forwarded: bool) -> World {
-    let mut world = two_routes(13);
+    let mut world = two_routes();
     let w = &mut world;
     if is_forwarded {
         fail(w);
@@ -342,7 +342,7 @@ fn regression_a_dead_letter_from_elsewhere_is_retried_only_if_marked_and_unambig
             ("THERE", "QM2", true),
             ("OTHER", "QM2", author != "local queue"),
         ] {
-            let w = &mut two_routes(13);
+            let w = &mut two_routes();
             let mut dead = put("DLQ", "payment");
             dead.descriptor.add_hop();
             let (descriptor, reason) = (&mut dead.descriptor, ReasonCode::Q_FULL);

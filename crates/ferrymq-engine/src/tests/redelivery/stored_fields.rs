@@ -1,4 +1,4 @@
-//! Undo state and refusals have fields of their own from command version 13 on, and not before.
+//! Undo state and refusals are stored with the message.
 
 use ferrymq_objects::{AuthorityChecks, ObjectKind};
 use ferrymq_types::{Message, MessageType, QueueManagerId, Refusal};
@@ -11,11 +11,10 @@ use crate::tests::harness::{channel_name, qmgr_name};
 use crate::{ClientRequest, DeadLetterRequest, MoveTo, REMOVED_QUEUE, SenderClaim};
 
 /// The receiver `IN` and no authority records: only an administrator may put.
-pub(super) fn guarded(command_version: u32) -> World {
+pub(super) fn guarded() -> World {
     let mut bench = Bench::new();
     bench.define("QM1", ObjectKind::ReceiverChannel, "IN", &[]);
     let mut w = World::new();
-    w.command_version = command_version;
     w.alter(|qmgr| {
         qmgr.channels = bench.w.qmgr.channels.clone();
         qmgr.attributes.authority_checks = AuthorityChecks::Enabled;
@@ -41,8 +40,8 @@ pub(super) fn bind_as(w: &mut World, user: &str) {
 }
 
 /// `IN` runs as `user`, and has dead-lettered a message for `A` with 2035.
-fn refused(command_version: u32, user: &str) -> World {
-    let mut w = guarded(command_version);
+fn refused(user: &str) -> World {
+    let mut w = guarded();
     bind_as(&mut w, user);
     let mut message = put("DLQ", "x");
     let (descriptor, reason) = (&mut message.descriptor, ReasonCode::NOT_AUTHORIZED);
@@ -61,7 +60,7 @@ fn only_a_report_that_was_allowed_to_return_to_the_sender_is_marked() {
     for kind in [MessageType::REPORT, MessageType::DATAGRAM] {
         for at in ["QM0", "QM1", "BANK"] {
             for reason in [ReasonCode::Q_FULL, ReasonCode::NOT_AUTHORIZED] {
-                let w = &mut guarded(13);
+                let w = &mut guarded();
                 bind_as(w, "mca");
                 let mut message = put("DLQ", "x");
                 let descriptor = &mut message.descriptor;
@@ -90,48 +89,48 @@ fn only_a_report_that_was_allowed_to_return_to_the_sender_is_marked() {
 }
 
 #[test]
-fn the_command_version_decides_the_stored_form_and_both_work_after_an_upgrade() {
-    for (version, user) in [(12, "partner"), (12, ""), (13, "partner"), (13, "")] {
-        let w = &mut refused(version, user);
-        let expected = (version == 13).then(|| Refusal::new(channel_name("IN"), user.into()));
+fn a_refusal_survives_moves_and_undos_as_a_field_or_as_the_texts_of_release_0_2() {
+    for (is_old, user) in [
+        (true, "partner"),
+        (true, ""),
+        (false, "partner"),
+        (false, ""),
+    ] {
+        let w = &mut refused(user);
+        if is_old {
+            w.restart_from_release_0_2();
+        }
+        let expected = (!is_old).then(|| Refusal::new(channel_name("IN"), user.into()));
         assert_eq!(refusal(w, "DLQ"), expected);
         assert_eq!(w.rows.account.len(), 1, "its arrival is logged");
         let before = w.rows.messages.clone();
 
         operate(w, request("DLQ", MoveTo::Queue(queue_name("BO"))), 1, None);
         assert_eq!(refusal(w, "BO"), expected);
-        let moved = record(w, "BO").intervention.unwrap().moved.unwrap();
-        let stored = moved.before.intervention.unwrap();
-        assert_eq!(stored.undo.is_some(), version == 13);
-        assert_eq!(stored.moved.is_some(), version == 12, "the envelope");
-
-        w.command_version = 13;
         operate(w, request("BO", PURGE), 2, None);
         assert_eq!(refusal(w, REMOVED_QUEUE), expected);
         w.crash();
         assert_eq!([undo(w, 2), undo(w, 1)], [1, 1]);
         assert_eq!(w.rows.messages, before);
         let retried = operate(w, request("DLQ", MoveTo::Origin), 3, None);
-        assert_eq!(retried == 1, user.is_empty(), "{version}");
+        assert_eq!(retried == 1, user.is_empty(), "{is_old}");
     }
 }
 
 #[test]
-fn an_import_keeps_the_refusal_once_it_may_be_stored_and_a_retry_then_reads_no_text() {
-    for version in [12, 13] {
-        let mut message = Message::clone(&refused(13, "").browse("DLQ")[0].message);
-        let failure = message.descriptor.failure.as_mut().unwrap();
-        let death = failure.current.as_mut().unwrap();
-        (death.by, death.last_consumer) = Default::default();
-        let w = &mut guarded(version);
-        let import = DeadLetterRequest::ImportScheduled {
-            queue: queue_name("DLQ"),
-            messages: vec![(message, None)],
-            who: "operator".into(),
-        };
-        ask(w, import);
-        assert_eq!(refusal(w, "DLQ").is_some(), version == 13);
-        let retried = operate(w, request("DLQ", MoveTo::Origin), 1, None);
-        assert_eq!(retried == 1, version == 13);
-    }
+fn an_import_keeps_the_refusal_and_a_retry_then_reads_no_text() {
+    let mut message = Message::clone(&refused("").browse("DLQ")[0].message);
+    let failure = message.descriptor.failure.as_mut().unwrap();
+    let death = failure.current.as_mut().unwrap();
+    (death.by, death.last_consumer) = Default::default();
+    let w = &mut guarded();
+    let import = DeadLetterRequest::ImportScheduled {
+        queue: queue_name("DLQ"),
+        messages: vec![(message, None)],
+        who: "operator".into(),
+    };
+    ask(w, import);
+    assert!(refusal(w, "DLQ").is_some());
+    let retried = operate(w, request("DLQ", MoveTo::Origin), 1, None);
+    assert_eq!(retried, 1);
 }

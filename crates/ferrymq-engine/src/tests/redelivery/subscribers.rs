@@ -194,8 +194,6 @@ fn the_retention_of_its_topic_outlasts_a_subscription() {
 fn the_hashed_queue_of_release_0_2_stays_in_use_under_both_names() {
     let (former, current) = ("DLQ.SUB.billing_sub.A01FFFFC", "DLQ.SUB.billing:sub");
     let mut w = dying_after(">", 1);
-    w.command_version = 12;
-    w.crash();
     w.alter(|qmgr| {
         let mut queue = local(40, former);
         queue.usage = Usage::DeadLetter;
@@ -205,6 +203,7 @@ fn the_hashed_queue_of_release_0_2_stays_in_use_under_both_names() {
     open_to_browse(&mut w, current).unwrap();
     w.put(publication("x"));
     fail_once(&mut w, &queue, 1);
+    w.restart_from_release_0_2();
     assert_eq!(w.browse_texts(former), ["x"]);
     assert_eq!(record(&mut w, current).subscriber(), None);
     assert_eq!(page(&mut w, request(former, MoveTo::Origin)).moved, 1);

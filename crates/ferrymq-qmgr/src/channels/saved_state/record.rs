@@ -62,7 +62,11 @@ impl Count {
     }
 
     pub(super) const fn get(self) -> FastCount {
-        FastCount::new(self.id, self.received, self.binds)
+        FastCount {
+            id: self.id,
+            received: self.received,
+            binds: self.binds,
+        }
     }
 }
 
