@@ -12,7 +12,7 @@ mod definitions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use ferrymq_engine::{ClientRequest, Reply, Request};
+use ferrymq_engine::{ChannelRecords, Request, request};
 use ferrymq_objects::QueueManager;
 use ferrymq_types::{ChannelName, QueueName};
 
@@ -123,17 +123,18 @@ pub struct Initiator {
 
 impl Initiator {
     /// Starts the channels that ran when the queue manager ended, or have batches in doubt. `None` unless `rows` is the reply to
-    /// [`Request::ChannelRows`].
-    pub fn recover(objects: Arc<QueueManager>, rows: Reply, effects: &mut Effects) -> Option<Self> {
-        let Reply::Channels {
+    /// [`request::ChannelRows`].
+    pub fn recover(
+        objects: Arc<QueueManager>,
+        rows: ChannelRecords,
+        effects: &mut Effects,
+    ) -> Self {
+        let ChannelRecords {
             senders,
             stopped,
             started,
             ..
-        } = rows
-        else {
-            return None;
-        };
+        } = rows;
         let mut this = Self {
             objects,
             ends: BTreeMap::new(),
@@ -151,7 +152,7 @@ impl Initiator {
             this.start_requester(&channel, effects);
             this.trigger(channel, effects);
         }
-        Some(this)
+        this
     }
 
     /// The channels that were stopped by a command, or before this run.
@@ -224,16 +225,16 @@ impl Initiator {
             effects.push((channel.clone(), start));
         }
         self.start_requester(channel, effects);
-        let mut requests = vec![Request::SetChannelStopped {
+        let mut requests = vec![Request::from(request::SetChannelStopped {
             channel: channel.clone(),
             stopped: false,
-        }];
+        })];
         if let Some(end) = self.ends.get_mut(channel) {
             // An attempt that began before the operator's repair ignores the start, and may still fail.
             end.retries_at_once |=
                 matches!(end.state, ChannelState::Starting | ChannelState::Binding);
             let (channel, started) = (channel.clone(), true);
-            requests.push(Request::SetChannelStarted { channel, started });
+            requests.push(request::SetChannelStarted { channel, started }.into());
         }
         requests
     }
@@ -266,15 +267,15 @@ impl Initiator {
         match status {
             StopStatus::Stopped => {
                 self.stopped.insert(channel.clone());
-                Request::SetChannelStopped {
+                Request::from(request::SetChannelStopped {
                     channel,
                     stopped: true,
-                }
+                })
             }
-            StopStatus::Inactive => Request::SetChannelStarted {
+            StopStatus::Inactive => Request::from(request::SetChannelStarted {
                 channel,
                 started: false,
-            },
+            }),
         }
     }
 
@@ -387,6 +388,9 @@ impl Initiator {
 }
 
 fn check_trigger(channel: &ChannelName, effects: &mut Effects) {
-    let request = Request::Client(ClientRequest::CheckChannelTrigger(channel.clone()));
-    effects.push((channel.clone(), InitiatorEffect::Tell(Box::new(request))));
+    let request = request::CheckChannelTrigger(channel.clone());
+    effects.push((
+        channel.clone(),
+        InitiatorEffect::Tell(Box::new(request.into())),
+    ));
 }

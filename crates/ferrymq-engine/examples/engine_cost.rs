@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 use ferrymq_engine::{
     ConnectionId, Context, Effect, Engine, EngineBuilder, Fetched, Get, Input, Limits, MatchIds,
-    Object, ObjectName, Put, Reply, Request, RequestId, Settlement, Source,
+    Object, ObjectName, Put, Reply, Request, RequestId, Settlement, Source, request,
 };
 use ferrymq_objects::{
     DeadLetterMode, Enabled, FailuresAllowed, LocalQueue, ObjectMap, Queue, QueueBase,
@@ -188,7 +188,8 @@ struct Bench {
 }
 
 impl Bench {
-    fn ask(&mut self, request: Request) -> Reply {
+    fn ask(&mut self, request: impl Into<Request>) -> Reply {
+        let request = request.into();
         self.next = self.next.wrapping_add(1);
         let input = Input::Requests {
             connection: ConnectionId(1),
@@ -243,7 +244,7 @@ impl Bench {
             logical_order: false,
             token: None,
         };
-        self.ask(Request::Put(Box::new(put)));
+        self.ask(put);
     }
 
     fn get(&mut self, matching: MatchIds, syncpoint: Option<UnitOfWorkId>) -> Sequence {
@@ -252,7 +253,7 @@ impl Bench {
             syncpoint,
             ..Get::of(Source::Queue(orders()))
         };
-        match self.ask(Request::Get(get)) {
+        match self.ask(get) {
             Reply::Got(got) => got.sequence,
             other => panic!("{other:?}"),
         }
@@ -300,24 +301,30 @@ fn at(depth: u64, ids: Ids) {
     }
     let (both, _) = measure(ROUNDS, |n| {
         let unit = UnitOfWorkId::new((u128::from(n) | 1 << 65).to_be_bytes());
-        b.ask(Request::Begin { id: unit });
+        b.ask(request::Begin { id: unit });
         b.put(Persistence::Persistent, ids, Some(unit));
-        b.ask(Request::Commit { id: unit });
+        b.ask(request::Commit {
+            id: unit,
+            failures: None,
+        });
     });
     let (get, _) = measure(ROUNDS, |n| {
         let unit = UnitOfWorkId::new((u128::from(n) | 1 << 64).to_be_bytes());
-        b.ask(Request::Begin { id: unit });
+        b.ask(request::Begin { id: unit });
         b.get(MatchIds::default(), Some(unit));
-        b.ask(Request::Commit { id: unit });
+        b.ask(request::Commit {
+            id: unit,
+            failures: None,
+        });
     });
     let consumer = UnitOfWorkId::new([1; 16]);
-    b.ask(Request::Begin { id: consumer });
+    b.ask(request::Begin { id: consumer });
     for _ in 0..ROUNDS {
         b.put(Persistence::Persistent, ids, None);
     }
     let (consumed, _) = measure(ROUNDS, |_| {
         let sequence = b.get(MatchIds::default(), Some(consumer));
-        b.ask(Request::Settle {
+        b.ask(request::Settle {
             of: consumer,
             messages: vec![sequence],
             settlement: Settlement::Commit(None),
@@ -352,15 +359,18 @@ fn deaths() {
         measure(ROUNDS, |n| {
             let unit =
                 UnitOfWorkId::new((u128::from(n) | 1 << (64 + u8::from(fails))).to_be_bytes());
-            b.ask(Request::Begin { id: unit });
+            b.ask(request::Begin { id: unit });
             b.get(MatchIds::default(), Some(unit));
             b.ask(if fails {
-                Request::BackOut {
+                Request::from(request::BackOut {
                     id: unit,
                     cause: None,
-                }
+                })
             } else {
-                Request::Commit { id: unit }
+                Request::from(request::Commit {
+                    id: unit,
+                    failures: None,
+                })
             });
         })
     });

@@ -13,6 +13,7 @@
     clippy::arithmetic_side_effects
 )]
 
+mod adoption;
 mod api;
 mod bodies;
 mod catalog;
@@ -30,6 +31,7 @@ mod limits;
 mod migrate;
 mod ordered;
 mod packed;
+mod queries;
 mod queues;
 mod redefinitions;
 mod redistribution;
@@ -41,27 +43,10 @@ mod topics;
 mod transactions;
 mod work;
 
-pub use api::{Availability, HomeUse, Listed, Listing, StateCounts};
-pub use api::{
-    BackOutCause, BackoutAction, BackoutResult, Browse, BrowseStep, Browsed, ChannelHealth,
-    ClientReply, ClientRequest, CloseOption, Closing, ConnectionId, Context, ContextUse, Cursor,
-    DeadGroup, DeadGroupPlace, DeadLetterReply, DeadLetterRequest, DeadLetterStatistics,
-    DeadQueueStatistics, DumpItem, EditSummary, Edited, Effect, Event, FALLBACK_QUEUE, Failure,
-    FetchId, Fetched, Get, Got, HandleId, Input, InputUse, Inquired, JmsSubscription, JobControl,
-    LogCategory, Many, MarkOptions, MatchIds, MessageState, Move, MoveFilter, MoveTo, MovedPage,
-    Object, ObjectName, OpenOptions, Opened, Operation, Presentation, PropertyOption,
-    PublisherStatus, Put, PutDone, PutOptions, QueueStatistics, REMOVED_QUEUE, RaisedAlert,
-    ReceiverState, Reply, Request, RequestId, Resolution, Ruling, ScopedId, SenderClaim,
-    SenderState, Settlement, Source, Subscribe, Subscribed, SubscriptionStatus, TopicName,
-    TopicStatus, Transmission,
-};
-pub use api::{Backlogs, ConsumerFilter, MoveCounts, Offer, Presence, Readiness};
-pub use api::{BranchCounts, BranchEnd, BranchId, BranchStatus, Xid};
-pub use api::{Consequence, HandOverRequest, RuleHits, Survey};
-pub use api::{SubscriptionExport, TopicReply, TopicRequest};
+pub use api::*;
 pub use bodies::buffer_of;
 pub use channels::sender_row_at_start;
-pub use engine::{Engine, EngineBuilder, PutAdmission, UnstoredFailure};
+pub use engine::{Engine, EngineBuilder, UnstoredFailure};
 pub use entry::row_of;
 pub use ferrymq_types::MoveExpiry;
 pub use handlers::queue_admin::SETTABLE;

@@ -31,7 +31,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ferrymq_channel as mca;
-use ferrymq_engine::{ClientRequest, Closing, Failure, Reply, Request, Resolution};
+use ferrymq_engine::{Ask, Closing, Failure, Resolution, request};
 use ferrymq_metadata::{Committed, Preconditions, ProposeError};
 use ferrymq_mqsc::{Answer, Statement, listener_port, without_secrets};
 use ferrymq_objects::{
@@ -43,7 +43,6 @@ use tracing::info;
 
 use crate::authorities::Asker;
 use crate::channels::{ChannelCommandError, Partner};
-use crate::engine_thread::handle::unexpected;
 use crate::error::RunError;
 use crate::ids;
 use crate::memory::PlanRun;
@@ -198,7 +197,7 @@ impl Executor<'_> {
         self.server.host().metadata().definitions()
     }
 
-    async fn ask(&self, request: Request) -> Result<Reply, Failure> {
+    async fn ask<A: Ask>(&self, request: A) -> Result<A::Reply, Failure> {
         self.local.handle.connect().ask(request).await
     }
 
@@ -335,7 +334,7 @@ impl Executor<'_> {
                 channel_answer(&name, result, Answer::channel_pinged())
             }
             Statement::ClearQueue { name } => {
-                let request = Request::Clear {
+                let request = request::Clear {
                     queue: name.clone(),
                     who: self.who.to_owned(),
                 };
@@ -578,11 +577,9 @@ impl Executor<'_> {
         &self,
         names: Option<Vec<QueueName>>,
     ) -> Result<BTreeMap<QueueName, LocalQueue>, Failure> {
-        let named = names.map(ClientRequest::FindDynamic);
-        let request = named.map_or(Request::DynamicQueues, Request::Client);
-        match self.ask(request).await? {
-            Reply::DynamicQueues(queues) => Ok(queues),
-            _ => Err(unexpected()),
+        match names {
+            Some(names) => self.ask(request::FindDynamic(names)).await,
+            None => self.ask(request::DynamicQueues).await,
         }
     }
 
@@ -614,7 +611,7 @@ impl Executor<'_> {
             Ok(found) => found?,
             Err(answer) => return Some(*answer),
         };
-        let request = Request::CloseQueue {
+        let request = request::CloseQueue {
             queue: queue.clone(),
             closing: Closing::Deletion { purge },
             who: self.who.to_owned(),
@@ -690,7 +687,7 @@ impl Executor<'_> {
                 found: ObjectKind::LocalQueue,
             }));
         }
-        let request = Request::AlterQueue {
+        let request = request::AlterQueue {
             queue,
             attributes: attributes.clone(),
         };

@@ -5,14 +5,13 @@
 
 use std::time::Duration;
 
-use ferrymq_engine::{ClientReply, ClientRequest, Failure, Reply, Request};
+use ferrymq_engine::{Failure, request};
 use ferrymq_objects::{Action, LocalQueue, ObjectKind, Queue, Usage};
 use ferrymq_types::{QueueManagerName, QueueName, ReasonCode, mqrccf};
 use futures::future::BoxFuture;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
-use crate::engine_thread::handle::unexpected;
 use crate::homes::Homes;
 use crate::queue_managers::APPLY_TIMEOUT;
 use crate::replication::MemberCall;
@@ -58,11 +57,8 @@ impl FindDynamic {
 
     pub(crate) async fn answer(self, homes: Homes) -> Result<FoundDynamic, Failure> {
         let names = self.names.iter().filter_map(|it| QueueName::new(it).ok());
-        let request = Request::Client(ClientRequest::FindDynamic(names.collect()));
-        let reply = homes.handle().connect().ask(request).await?;
-        let Reply::DynamicQueues(mut queues) = reply else {
-            return Err(unexpected());
-        };
+        let request = request::FindDynamic(names.collect());
+        let mut queues = homes.handle().connect().ask(request).await?;
         let found = self
             .names
             .iter()
@@ -137,10 +133,9 @@ pub(crate) async fn rename_hidden(homes: Homes) {
     let handle = homes.handle();
     let mut views = handle.homes().watch();
     loop {
-        let request = Request::Client(ClientRequest::RenameHiddenQueues);
+        let request = request::RenameHiddenQueues;
         if homes.table().is_some()
-            && let Ok(Reply::Client(ClientReply::Renamed(renamed))) =
-                handle.connect().ask(request).await
+            && let Ok(renamed) = handle.connect().ask(request).await
         {
             let qmgr = handle.name();
             for (old, new) in renamed {

@@ -11,7 +11,7 @@ pub(crate) mod outcomes;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ferrymq_engine::{ClientRequest, Failure, HomeUse, QueueStatistics, Reply, Request};
+use ferrymq_engine::{Failure, HomeUse, QueueStatistics, request};
 use ferrymq_objects::HomeTable;
 use ferrymq_types::{
     Home, HomeChange, HomeKey, HomeState, QueueManagerName, QueueName, ReasonCode,
@@ -20,7 +20,6 @@ use futures::future::{BoxFuture, join_all};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::info;
 
-use crate::engine_thread::handle::unexpected;
 use crate::homes::Homes;
 use crate::homes::uses::{PAGE, local_uses};
 use crate::sessions::Entry;
@@ -307,25 +306,23 @@ pub(crate) async fn send_queue(
     name: &QueueName,
     heir: &QueueManagerName,
 ) -> Result<(), Failure> {
-    let request = ClientRequest::SendQueue {
+    let request = request::SendQueue {
         queue: name.clone(),
         to: heir.clone(),
         target: name.clone(),
     };
     let engine = homes.handle().connect();
-    engine.ask(Request::Client(request)).await.map(drop)
+    engine.ask(request).await
 }
 
 /// The queues of this member that hold messages.
 pub(crate) async fn filled_queues(
     homes: &Homes,
 ) -> Result<BTreeMap<QueueName, QueueStatistics>, Failure> {
-    let request = Request::QueueStatistics {
+    let request = request::QueueStatistics {
         beginning: String::new(),
     };
-    let Reply::Queues(mut queues) = homes.handle().connect().ask(request).await? else {
-        return Err(unexpected());
-    };
+    let mut queues = homes.handle().connect().ask(request).await?;
     queues.retain(|_, it| it.depth > 0);
     Ok(queues)
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use ferrymq_engine::{ClientReply, ClientRequest, Failure, Presence, Reply, Request};
+use ferrymq_engine::{Ask as _, Failure, Presence, request};
 use ferrymq_metadata::gossip::{Entries, Gossip};
 use ferrymq_types::QueueManagerName;
 use tracing::debug;
@@ -62,7 +62,7 @@ impl Exchange {
         let mut entries = gossip.watch(TOPIC);
         let mut own: Option<Arc<Presence>> = None;
         loop {
-            let watch = Request::Client(ClientRequest::WatchPresence(own.clone()));
+            let watch = request::WatchPresence(own.clone());
             let (asked, mut answer) = self.connection.start(watch).await?;
             let reply = loop {
                 tokio::select! {
@@ -74,11 +74,8 @@ impl Exchange {
                 }
             };
             asked.answered();
-            let Reply::Client(ClientReply::Presence(presence)) =
-                reply.map_err(|_| unexpected())??
-            else {
-                return Err(unexpected());
-            };
+            let reply = reply.map_err(|_| unexpected())??;
+            let presence = request::WatchPresence::reply(reply).ok_or_else(unexpected)?;
             if presence.as_ref().map(|p| &p.cluster) != own.as_ref().map(|p| &p.cluster) {
                 // The engine has forgotten the members of its previous cluster.
                 self.given.clear();
@@ -116,8 +113,8 @@ impl Exchange {
             };
             let presence = in_background(decode).await?;
             if let Ok(member) = QueueManagerName::new(&key) {
-                let request = ClientRequest::SetPresence(member, presence.clone());
-                self.connection.tell(Request::Client(request));
+                let request = request::SetPresence(member, presence.clone());
+                self.connection.tell(request);
             }
             let before = match value {
                 Some(value) => self.given.insert(key, (value, presence)),

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
-use ferrymq_engine::{ClientRequest, Request};
+use ferrymq_engine::request;
 use ferrymq_metadata::AppliedDefinitions;
 use ferrymq_objects::{Action, Clusters, Command, Definitions, QueueManager};
 use ferrymq_types::{QueueManagerName, ReasonCode};
@@ -84,8 +84,8 @@ fn serve_members(handle: &QueueManagerHandle, definitions: &Definitions) {
         let others = definitions.queue_managers.values().filter(|it| {
             it.attributes.name != *handle.name() && cluster.is_some() && cluster_of(it) == cluster
         });
-        let request = ClientRequest::SetMembers(others.cloned().collect());
-        handle.connect().tell(Request::Client(request));
+        let request = request::SetMembers(others.cloned().collect());
+        handle.connect().tell(request);
     }
 }
 
@@ -209,8 +209,8 @@ impl QueueManagers {
         let names = BTreeSet::from_iter(names.filter(|name| self.host.id_of(name).is_none()));
         if names != *told {
             for local in self.all_local() {
-                let request = ClientRequest::SetDeleted(names.clone());
-                local.handle.connect().tell(Request::Client(request));
+                let request = request::SetDeleted(names.clone());
+                local.handle.connect().tell(request);
             }
             *told = names;
         }

@@ -9,13 +9,10 @@ mod repeats;
 mod retained;
 mod transfer;
 
-use ferrymq_engine::{
-    ClientReply, ClientRequest, Failure, Reply, Request, SubscriptionExport, TopicReply,
-    TopicRequest,
-};
+use ferrymq_engine::{Ask, Failure, SubscriptionExport, request};
 use ferrymq_types::{HomeKey, QueueManagerName, ReasonCode};
 
-use crate::engine_thread::handle::{Connection, unexpected};
+use crate::engine_thread::handle::Connection;
 use crate::homes::Homes;
 
 pub(crate) use arrivals::{check_arrived, check_arrived_at, forget_ended};
@@ -34,34 +31,15 @@ pub(crate) async fn run(homes: Homes) {
     );
 }
 
-/// `None` if the engine only confirms the request.
-pub(crate) async fn ask(
-    engine: &Connection,
-    request: TopicRequest,
-) -> Result<Option<TopicReply>, Failure> {
-    let request = Request::Client(ClientRequest::Topics(Box::new(request)));
-    match engine.ask(request).await? {
-        Reply::Client(ClientReply::Topics(reply)) => Ok(Some(reply)),
-        _ => Ok(None),
-    }
-}
-
-async fn ask_hashes(engine: &Connection, request: TopicRequest) -> Result<Vec<u64>, Failure> {
-    match ask(engine, request).await? {
-        Some(TopicReply::Hashes(hashes)) => Ok(hashes),
-        _ => Err(unexpected()),
-    }
-}
-
 /// `None` if there is no such subscription.
 async fn ask_subscription(
     engine: &Connection,
-    request: TopicRequest,
+    request: impl Ask<Reply = Box<SubscriptionExport>>,
 ) -> Result<Option<Box<SubscriptionExport>>, Failure> {
-    match ask(engine, request).await {
-        Ok(Some(TopicReply::Subscription(found))) => Ok(Some(found)),
+    match engine.ask(request).await {
+        Ok(found) => Ok(Some(found)),
         Err(failure) if failure.reason == ReasonCode::NO_SUBSCRIPTION => Ok(None),
-        other => Err(other.err().unwrap_or_else(unexpected)),
+        Err(failure) => Err(failure),
     }
 }
 
@@ -69,7 +47,7 @@ pub(crate) async fn find(
     engine: &Connection,
     name: &str,
 ) -> Result<Option<Box<SubscriptionExport>>, Failure> {
-    ask_subscription(engine, TopicRequest::Find(name.to_owned())).await
+    ask_subscription(engine, request::ExportSubscription(name.to_owned())).await
 }
 
 /// The home of a subscription that this member lacks, unless the home says that it lacks it too.
@@ -87,6 +65,6 @@ pub(crate) async fn other_holder(homes: &Homes, name: &str) -> Option<QueueManag
 
 /// Waits until a member has all that was committed for it. The caller bounds the wait.
 async fn flush(engine: &Connection, to: &QueueManagerName) -> Result<(), Failure> {
-    let request = Request::Client(ClientRequest::Flush(to.clone()));
-    engine.ask(request).await.map(drop)
+    let request = request::Flush(to.clone());
+    engine.ask(request).await
 }

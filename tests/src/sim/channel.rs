@@ -11,7 +11,7 @@ use ferrymq_channel::{
     ReceiverFrame, ReceiverInput, ReceiverMca, ReceiverTimer, SenderConfig, SenderEffect,
     SenderFrame, SenderInput, SenderMca, SenderTimer, StopMode, StopStatus,
 };
-use ferrymq_engine::{Input, ReceiverState, Reply, Request};
+use ferrymq_engine::{ChannelRecords, Input, ReceiverState, Reply, Request, request};
 use ferrymq_objects::Channel;
 use ferrymq_types::{ChannelName, Persistence, Timestamp, UnitOfWorkId};
 
@@ -198,7 +198,7 @@ impl World {
             asked: BTreeMap::new(),
         });
         let connection = running.connect();
-        self.ask(node, run, connection, Request::ChannelRows, Asker::Operator);
+        self.ask(node, run, connection, request::ChannelRows, Asker::Operator);
         Ok(())
     }
 
@@ -544,7 +544,7 @@ impl World {
                 1,
                 run,
                 connection,
-                Request::BackOut { id, cause: None },
+                request::BackOut { id, cause: None },
                 Asker::Operator,
             );
         }
@@ -579,17 +579,19 @@ impl World {
                 let Some(end) = self.receiver_end(run, conversation) else {
                     return Ok(());
                 };
-                if let Request::Begin { id }
-                | Request::PutReceived {
+                if let Request::Begin(request::Begin { id })
+                | Request::PutReceived(request::PutReceived {
                     begin: Some(id), ..
-                } = &request
+                }) = &request
                 {
                     end.begun = Some(*id);
                 }
                 let connection = end.connection;
                 // A planted fault: the engine is not told of the new bind, only asked for the record.
                 let request = match request {
-                    Request::OpenReceiver { .. } if end.shares_connection => Request::ChannelRows,
+                    Request::OpenReceiver(_) if end.shares_connection => {
+                        Request::from(request::ChannelRows)
+                    }
                     other => other,
                 };
                 self.ask(
@@ -663,7 +665,9 @@ impl World {
             Asker::Sender(ask) => self.sender_answered(run, ask, answer),
             Asker::Receiver(conversation, ask) => {
                 let result = match answer {
-                    Ok(Reply::Channels { mut receivers, .. }) if !receivers.is_empty() => {
+                    Ok(Reply::Channels(ChannelRecords { mut receivers, .. }))
+                        if !receivers.is_empty() =>
+                    {
                         let row = receivers.remove(0);
                         Ok(Reply::Receiver(ReceiverState { row }))
                     }
@@ -684,9 +688,9 @@ impl World {
 
     /// The channel initiator starts what ran or has batches in doubt.
     fn operator_answered(&mut self, node: usize, run: u64, answer: Answer) -> Check {
-        if let Ok(Reply::Channels {
+        if let Ok(Reply::Channels(ChannelRecords {
             senders, started, ..
-        }) = answer
+        })) = answer
             && (!started.is_empty() || senders.iter().any(|row| !row.in_doubt.is_empty()))
         {
             return self.triggered(node, run);
@@ -732,9 +736,8 @@ impl World {
             return;
         };
         running.stopped = stopped;
-        self.mark(node, |channel| Request::SetChannelStopped {
-            channel,
-            stopped,
+        self.mark(node, |channel| {
+            Request::from(request::SetChannelStopped { channel, stopped })
         });
     }
 
@@ -764,9 +767,11 @@ impl World {
         self.ended_by_operator |= status == StopStatus::Inactive;
         if node == 0 {
             if status == StopStatus::Inactive {
-                self.mark(node, |channel| Request::SetChannelStarted {
-                    channel,
-                    started: false,
+                self.mark(node, |channel| {
+                    Request::from(request::SetChannelStarted {
+                        channel,
+                        started: false,
+                    })
                 });
             }
             return self.sender_input(run, SenderInput::StopRequested { mode, status });

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use ferrymq_channel::{StopMode, StopStatus};
 use ferrymq_engine::{
     Browse, BrowseStep, ConnectionId, Context, Get, HandleId, Input, Object, ObjectName, Put,
-    Request, Source,
+    Request, Source, request,
 };
 use ferrymq_types::{
     CorrelationId, MessageDescriptor, MessageId, Persistence, Priority, QueueName, ReportOptions,
@@ -358,12 +358,15 @@ impl World {
         let habit = client.habit;
         if let Some(unit) = client.doubt {
             let request = if self.dice.percent(70) {
-                Request::GetUnitOfWork { id: unit }
+                Request::from(request::GetUnitOfWork { id: unit })
             } else {
-                Request::Commit { id: unit }
+                Request::from(request::Commit {
+                    id: unit,
+                    failures: None,
+                })
             };
             let what = match request {
-                Request::Commit { .. } => What::Commit(unit),
+                Request::Commit(_) => What::Commit(unit),
                 _ => What::Outcome(unit),
             };
             return self.send(number, what, request);
@@ -380,13 +383,20 @@ impl World {
                     self.send(
                         number,
                         What::BackOut(unit),
-                        Request::BackOut {
+                        request::BackOut {
                             id: unit,
                             cause: None,
                         },
                     )
                 } else {
-                    self.send(number, What::Commit(unit), Request::Commit { id: unit })
+                    self.send(
+                        number,
+                        What::Commit(unit),
+                        request::Commit {
+                            id: unit,
+                            failures: None,
+                        },
+                    )
                 };
             }
             client.unit_left -= 1;
@@ -415,7 +425,7 @@ impl World {
             client.unit_left = left;
             let owner = (number, client.life);
             self.oracle.unit_begun(unit, habit.node, owner);
-            return self.send(number, What::Begin(unit), Request::Begin { id: unit });
+            return self.send(number, What::Begin(unit), request::Begin { id: unit });
         }
         self.put_or_get(number, None);
     }
@@ -573,7 +583,8 @@ impl World {
     }
 
     /// Sends a request; it, or its answer, may be lost with the connection.
-    fn send(&mut self, number: usize, what: What, request: Request) {
+    fn send(&mut self, number: usize, what: What, request: impl Into<Request>) {
+        let request = request.into();
         let client = &mut self.clients[number];
         client.waiting = Some(what);
         let (life, node) = (client.life, client.habit.node);

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ferrymq_engine::{
     ConnectionId, Effect, EngineBuilder, Event as EngineEvent, Input, Limits, Object, ObjectName,
-    Request, RequestId, count_work,
+    Request, RequestId, count_work, request,
 };
 use ferrymq_store::memory::{MemoryDisk, MemoryOptions};
 use ferrymq_store::{LogSync as _, QueueManagerStore, RecoveredRow, RowVisitor as _, StoreOptions};
@@ -250,18 +250,21 @@ impl World {
         node: usize,
         run: u64,
         connection: ConnectionId,
-        mut request: Request,
+        request: impl Into<Request>,
         asker: Asker,
     ) -> Option<RequestId> {
+        let mut request = request.into();
         let fault = self.fault;
         let running = self.running(node, run)?;
         let mut early = fault == Some(Fault::AnswerBeforeDurable);
-        if let Request::PrepareBatch { last_number, .. } = &request {
+        if let Request::PrepareBatch(request::PrepareBatch { last_number, .. }) = &request {
             running.prepared = running.prepared.max(*last_number);
             early |= fault == Some(Fault::PrepareNotAwaited);
         }
-        if let (Some(Fault::SettleWithoutComparing), Request::SettleSender { last_committed, .. }) =
-            (fault, &mut request)
+        if let (
+            Some(Fault::SettleWithoutComparing),
+            Request::SettleSender(request::SettleSender { last_committed, .. }),
+        ) = (fault, &mut request)
         {
             *last_committed = (*last_committed).max(running.prepared);
         }
@@ -278,8 +281,11 @@ impl World {
                     put.object = Object::Named(ObjectName::local(queue_name("FULL.Q")));
                 }
             }
-            (Some(Fault::BackOutsCommit), Request::BackOut { id, .. }) => {
-                request = Request::Commit { id: *id };
+            (Some(Fault::BackOutsCommit), Request::BackOut(request::BackOut { id, .. })) => {
+                request = Request::from(request::Commit {
+                    id: *id,
+                    failures: None,
+                });
             }
             _ => {}
         }
@@ -299,7 +305,7 @@ impl World {
             },
         );
         if let Some(id) = let_go {
-            let request = Request::BackOut { id, cause: None };
+            let request = request::BackOut { id, cause: None };
             self.ask(node, run, connection, request, Asker::Operator);
         }
         Some(id)
@@ -344,7 +350,9 @@ impl World {
         running.committing_batch = match &input {
             Input::Requests { requests, .. } => {
                 requests.iter().find_map(|(_, request)| match request {
-                    Request::CommitReceived { first_number, .. } => Some(*first_number),
+                    Request::CommitReceived(request::CommitReceived { first_number, .. }) => {
+                        Some(*first_number)
+                    }
                     _ => None,
                 })
             }

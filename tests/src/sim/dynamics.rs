@@ -1,7 +1,7 @@
 //! Clients that make dynamic queues from models, use them, and close or lose them; and what is known of whether a queue is there.
 
 use ferrymq_engine::{
-    CloseOption, Get, InputUse, Object, ObjectName, OpenOptions, Reply, Request, Source,
+    CloseOption, Get, InputUse, Object, ObjectName, OpenOptions, Reply, Request, Source, request,
 };
 use ferrymq_types::ReasonCode;
 
@@ -49,13 +49,13 @@ impl World {
                 may_delete: true,
                 ..OpenOptions::default()
             };
-            let open = Request::Open {
+            let open = request::Open {
                 name: ObjectName::local(queue_name(name)),
                 options,
                 dynamic_name: (!by_name).then(|| dynamic.name.to_owned()),
                 selector: None,
             };
-            return (What::OpenDynamic { dynamic, by_name }, open);
+            return (What::OpenDynamic { dynamic, by_name }, open.into());
         };
         if self.dice.percent(8) {
             let options = [
@@ -70,7 +70,7 @@ impl World {
             };
             let deletes = option != CloseOption::None;
             let what = What::CloseDynamic { dynamic, deletes };
-            return (what, Request::Close { handle, option });
+            return (what, Request::from(request::Close { handle, option }));
         }
         let wait = self.dice.below(600);
         let get = Get {

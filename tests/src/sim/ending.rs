@@ -1,6 +1,6 @@
 //! The end of a run: everything is healed, channels drain, both nodes are dumped, lose power once more and are dumped again.
 
-use ferrymq_engine::{ConnectionId, Effect, Input, Reply, Request, RequestId};
+use ferrymq_engine::{ConnectionId, Effect, Input, Reply, Request, RequestId, request};
 use ferrymq_types::{Message, QueueName};
 
 use crate::invariants::{
@@ -119,7 +119,8 @@ impl World {
     }
 
     /// Asks an engine and changes nothing.
-    fn inspect(&mut self, node: usize, request: Request) -> Result<Reply, Violation> {
+    fn inspect(&mut self, node: usize, request: impl Into<Request>) -> Result<Reply, Violation> {
+        let request = request.into();
         let now = self.now;
         let Some(running) = &mut self.nodes[node].running else {
             return violated("inv_l1_drains", format!("{} is down", QMGRS[node]));
@@ -156,7 +157,7 @@ impl World {
             let mut after = 0;
             loop {
                 let since = ferrymq_types::Timestamp::ZERO;
-                let request = Request::Account {
+                let request = request::Account {
                     after,
                     since,
                     limit: 100,
@@ -171,7 +172,7 @@ impl World {
             }
             let Reply::Queues(queues) = self.inspect(
                 node,
-                Request::QueueStatistics {
+                request::QueueStatistics {
                     beginning: String::new(),
                 },
             )?
@@ -188,7 +189,7 @@ impl World {
                 dump.depths.insert((node, queue), depth);
             }
         }
-        let Reply::Jobs(jobs) = self.inspect(1, Request::Jobs)? else {
+        let Reply::Jobs(jobs) = self.inspect(1, request::Jobs)? else {
             return Ok(dump);
         };
         for job in jobs {
@@ -202,7 +203,7 @@ impl World {
     fn dump_node(&mut self, node: usize, dump: &mut Dump) -> Check {
         let mut after = None;
         loop {
-            let Reply::Dump(page) = self.inspect(node, Request::Dump { after, limit: 50 })? else {
+            let Reply::Dump(page) = self.inspect(node, request::Dump { after, limit: 50 })? else {
                 return Ok(());
             };
             let Some(last) = page.last() else {

@@ -2,7 +2,7 @@
 
 use ferrymq_engine::{
     CloseOption, Get, HandleId, InputUse, Object, ObjectName, OpenOptions, Put, Reply, Request,
-    Source,
+    Source, request,
 };
 use ferrymq_types::{CorrelationId, MessageDescriptor, Persistence, UnitOfWorkId};
 
@@ -77,13 +77,13 @@ impl World {
                 output: grouping == Grouping::Puts,
                 ..OpenOptions::default()
             };
-            let open = Request::Open {
+            let open = request::Open {
                 name,
                 options,
                 dynamic_name: None,
                 selector: None,
             };
-            return (What::Open, open);
+            return (What::Open, open.into());
         };
         if closes {
             return self.group_closes(number, handle);
@@ -111,7 +111,10 @@ impl World {
             format!("client {number} closes its queue at {current:?}")
         });
         let option = CloseOption::None;
-        (What::Close, Request::Close { handle, option })
+        (
+            What::Close,
+            Request::from(request::Close { handle, option }),
+        )
     }
 
     /// Makes a put one of a group, in logical order.
@@ -148,7 +151,7 @@ impl World {
                     ..Progress::default()
                 };
             }
-            (What::Close, Ok(Reply::Closed { warning })) => {
+            (What::Close, Ok(Reply::Closed(warning))) => {
                 inv_o6_groups::closed(self.progress(number).current, *warning)?;
                 *self.progress(number) = Progress::default();
             }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ferrymq_engine::{JobControl, Move, MoveExpiry, MoveFilter, MoveTo, Reply, Request};
+use ferrymq_engine::{JobControl, Move, MoveExpiry, MoveFilter, MoveTo, Reply, Request, request};
 use ferrymq_objects::{AttributeValue, ObjectKind};
 use ferrymq_types::{JobFilter, JobOrder, Sequence};
 
@@ -85,50 +85,56 @@ impl World {
         let expiry = self.dice.pick(&expiry);
         let keeps_cycles = self.dice.percent(30);
         let request = match self.dice.below(10) {
-            0..5 => Request::Move(Box::new(Move {
-                to: match self.dice.below(5) {
-                    _ if from.as_str() == REMOVED => MoveTo::Back,
-                    _ if from.as_str() == WORK_QUEUE => MoveTo::Queue(queue_name(WORK_POISON)),
-                    0 => MoveTo::Nowhere {
-                        undo: Duration::from_millis(self.dice.below(4_000)),
+            0..5 => Request::from(request::MovePage(
+                Box::new(Move {
+                    to: match self.dice.below(5) {
+                        _ if from.as_str() == REMOVED => MoveTo::Back,
+                        _ if from.as_str() == WORK_QUEUE => MoveTo::Queue(queue_name(WORK_POISON)),
+                        0 => MoveTo::Nowhere {
+                            undo: Duration::from_millis(self.dice.below(4_000)),
+                        },
+                        1 => MoveTo::Queue(queue_name(WORK_QUEUE)),
+                        _ => MoveTo::Origin,
                     },
-                    1 => MoveTo::Queue(queue_name(WORK_QUEUE)),
-                    _ => MoveTo::Origin,
-                },
-                from,
-                filter: MoveFilter::default(),
-                after: Sequence::ZERO,
-                last: None,
-                examined_max: 50,
-                moved_max: self.dice.pick(&[1, 3, 50]),
-                dry_run: self.dice.percent(5),
-                expiry,
-                who: "ann".to_owned(),
-                keeps_cycles,
-                job: None,
-            })),
+                    from,
+                    filter: MoveFilter::default(),
+                    after: Sequence::ZERO,
+                    last: None,
+                    examined_max: 50,
+                    moved_max: self.dice.pick(&[1, 3, 50]),
+                    dry_run: self.dice.percent(5),
+                    expiry,
+                    who: "ann".to_owned(),
+                    keeps_cycles,
+                    job: None,
+                }),
+                None,
+            )),
             5.. if self.statistics.jobs == 0
                 || self.statistics.jobs < JOBS_MAX && self.dice.percent(20) =>
             {
-                Request::PlanJob(Box::new(JobOrder {
-                    from: queue_name(self.dice.pick(&[WORK_DEAD_LETTERS, WORK_POISON])),
-                    to: None,
-                    filter: JobFilter::default(),
-                    limit: self.dice.pick(&[None, None, Some(2)]),
-                    rate: self.dice.pick(&[None, Some(10)]),
-                    canary: if self.dice.percent(50) {
-                        vec![1, 2]
-                    } else {
-                        Vec::new()
-                    },
-                    gate: 60,
-                    expiry,
-                    keeps_cycles,
-                    who: "bob".to_owned(),
-                    why: String::new(),
-                }))
+                Request::from(request::PlanJob(
+                    Box::new(JobOrder {
+                        from: queue_name(self.dice.pick(&[WORK_DEAD_LETTERS, WORK_POISON])),
+                        to: None,
+                        filter: JobFilter::default(),
+                        limit: self.dice.pick(&[None, None, Some(2)]),
+                        rate: self.dice.pick(&[None, Some(10)]),
+                        canary: if self.dice.percent(50) {
+                            vec![1, 2]
+                        } else {
+                            Vec::new()
+                        },
+                        gate: 60,
+                        expiry,
+                        keeps_cycles,
+                        who: "bob".to_owned(),
+                        why: String::new(),
+                    }),
+                    None,
+                ))
             }
-            _ => Request::ControlJob {
+            _ => Request::from(request::ControlJob {
                 id: 1 + u32::try_from(self.dice.below(self.statistics.jobs)).unwrap_or(0),
                 control: self.dice.pick(&[
                     JobControl::Start,
@@ -138,7 +144,7 @@ impl World {
                     JobControl::Cancel,
                     JobControl::Undo,
                 ]),
-            },
+            }),
         };
         (What::Redrive, request)
     }
@@ -146,7 +152,7 @@ impl World {
     /// An operator hears what was done.
     pub(crate) fn redriven(&mut self, answer: &Answer) {
         match answer {
-            Ok(Reply::MovedPage(page)) => self.statistics.redriven += page.moved,
+            Ok(Reply::MovedPage(page, _)) => self.statistics.redriven += page.moved,
             Ok(Reply::Job(job)) => {
                 self.statistics.jobs = self.statistics.jobs.max(u64::from(job.id));
             }

@@ -1,6 +1,8 @@
 //! A trigger monitor: it waits on an initiation queue, and empties the queue that a trigger message is about.
 
-use ferrymq_engine::{Get, HandleId, InputUse, ObjectName, OpenOptions, Reply, Request, Source};
+use ferrymq_engine::{
+    Get, HandleId, InputUse, ObjectName, OpenOptions, Reply, Request, Source, request,
+};
 
 use crate::invariants::{Check, inv_t2_triggers};
 use crate::sim::Fault;
@@ -32,12 +34,13 @@ fn opened_for_input(queue: &str) -> Request {
         input: Some(InputUse::Shared),
         ..OpenOptions::default()
     };
-    Request::Open {
+    request::Open {
         name: ObjectName::local(queue_name(queue)),
         options,
         dynamic_name: None,
         selector: None,
     }
+    .into()
 }
 
 impl World {
@@ -69,7 +72,10 @@ impl World {
             (Monitor::Ends(_), handle) => {
                 let option = ferrymq_engine::CloseOption::None;
                 let handle = handle.unwrap_or(HandleId(0));
-                (What::CloseTriggered, Request::Close { handle, option })
+                (
+                    What::CloseTriggered,
+                    Request::from(request::Close { handle, option }),
+                )
             }
         }
     }

@@ -3,7 +3,7 @@
 use ferrymq_channel::{
     AskId, ReceiverEffect, ReceiverInput, SenderEffect, SenderFrame, SenderInput,
 };
-use ferrymq_engine::{Fetched, Input, Reply, Request};
+use ferrymq_engine::{Fetched, Input, Reply, Request, request};
 use ferrymq_types::{Change, CorrelationId, Message, WriteSet};
 
 use crate::oracle::{Uid, short};
@@ -67,7 +67,7 @@ fn request(request: &Request) -> String {
             get.syncpoint.map(short),
             get.wait_until
         ),
-        Request::PutReceived { begin, puts } => {
+        Request::PutReceived(request::PutReceived { begin, puts }) => {
             let put = |p: &ferrymq_engine::Put| {
                 format!("{} to {:?}", uid(&p.descriptor.correlation_id), p.object)
             };
@@ -88,7 +88,7 @@ pub(crate) fn answer(answer: &Answer) -> String {
         ),
         Ok(Reply::Browsed(browsed)) => format!("browsed {}", message(&browsed.message)),
         Ok(Reply::Put(_)) => "put".to_owned(),
-        Ok(Reply::Transmissions { messages, .. }) => {
+        Ok(Reply::Transmissions(messages, _)) => {
             let all = messages.iter().map(|t| {
                 format!(
                     "{} place {} fast {}",

@@ -162,6 +162,8 @@ const ENGINE_ORDER: &[&str] = &[
     "requests",
     "redistribution",
     "forwarding",
+    "queries",
+    "adoption",
     // Handlers.
     "handlers",
     "handlers/status",
@@ -179,7 +181,7 @@ const ENGINE_ORDER: &[&str] = &[
     "handlers/provisioning",
     "handlers/open",
     "handlers/publish",
-    "handlers/planning",
+    "handlers/relocation",
     "handlers/moves",
     "handlers/redistribute",
     "handlers/forward",
@@ -188,6 +190,13 @@ const ENGINE_ORDER: &[&str] = &[
     "handlers/transmit",
     "handlers/queue_admin",
     "handlers/subscriptions",
+    "handlers/queries",
+    "handlers/members",
+    "handlers/parking",
+    "handlers/definitions",
+    "handlers/delivery",
+    "handlers/intake",
+    "handlers/receiver",
     // Dispatch.
     "engine",
 ];

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use ferrymq_engine::{Put, Reply, Request};
+use ferrymq_engine::{Put, Reply, request};
 use ferrymq_types::{Message, Timestamp};
 
 use super::deliver::Current;
@@ -275,7 +275,7 @@ impl ReceiverMca {
             work,
             batch_is_over: false,
         }));
-        self.ask(Request::PutReceived { begin, puts }, effects);
+        self.ask(request::PutReceived { begin, puts }, effects);
         true
     }
 
@@ -326,7 +326,7 @@ impl ReceiverMca {
         let (Some(agreed), Some(batch)) = (&self.agreed, self.batches.pop_front()) else {
             return;
         };
-        let request = Request::CommitReceived {
+        let request = request::CommitReceived {
             channel: self.config.channel.base.name.clone(),
             sender: agreed.partner_id,
             batch: end.batch,
@@ -340,8 +340,13 @@ impl ReceiverMca {
             messages: batch.messages,
             dead_lettered: batch.dead_lettered,
         });
-        self.withheld
-            .push(ReceiverEffect::Ask { ask, request }, &batch);
+        self.withheld.push(
+            ReceiverEffect::Ask {
+                ask,
+                request: request.into(),
+            },
+            &batch,
+        );
         let next = self.batches.front();
         let goes_on = self.stop.is_none() && self.pending.fast == 0;
         if !(goes_on && next.is_some_and(|next| self.withheld.waits_for(next))) {

@@ -1,6 +1,6 @@
 //! How a conversation begins at the receiving end: the checks, the record, the answer.
 
-use ferrymq_engine::{Reply, Request, SenderClaim};
+use ferrymq_engine::{ChannelRecords, Reply, SenderClaim, request};
 use ferrymq_objects::MessageSpeed;
 use ferrymq_types::{ReasonCode, Timestamp};
 
@@ -31,7 +31,7 @@ impl ReceiverMca {
             return;
         }
         self.ask(
-            Request::OpenReceiver {
+            request::OpenReceiver {
                 channel: bind.channel.clone(),
                 sender: bind.queue_manager_id,
                 sender_name: bind.queue_manager.clone(),
@@ -90,7 +90,7 @@ impl ReceiverMca {
     ) {
         let row = match result {
             Ok(Reply::Receiver(state)) => state.row,
-            Ok(Reply::Channels { receivers, .. }) => {
+            Ok(Reply::Channels(ChannelRecords { receivers, .. })) => {
                 let newer = receivers.into_iter().find(|row| {
                     row.channel == bind.channel
                         && row.sender == bind.queue_manager_id
@@ -107,7 +107,7 @@ impl ReceiverMca {
             }
             Err(failure) if failure.reason == ReasonCode::CHANNEL_SEQUENCE_ERROR => {
                 // The sender's generation is outdated. The report needs this end's numbers.
-                self.ask(Request::ChannelRows, effects);
+                self.ask(request::ChannelRows, effects);
                 return;
             }
             Err(failure) => {

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use ferrymq_engine::{Failure, ObjectName, Reply, Request};
+use ferrymq_engine::{Failure, ObjectName, Reply, request};
 use ferrymq_objects::SYSTEM_DEAD_LETTER_QUEUE;
 use ferrymq_types::{
     AccountReason, Message, MessageDescriptor, Persistence, QueueManagerName, ReasonCode,
@@ -172,7 +172,7 @@ impl ReceiverMca {
         match begin {
             Some(_) => {
                 let puts = Vec::new();
-                self.ask(Request::PutReceived { begin, puts }, effects);
+                self.ask(request::PutReceived { begin, puts }, effects);
             }
             None => self.put(now, effects),
         }
@@ -201,7 +201,7 @@ impl ReceiverMca {
             Err(reason) => self.put_failed(now, reason, effects),
             Ok(name) => {
                 let put = report::pass_on(&d.message, name, syncpoint);
-                self.ask(Request::Put(Box::new(put)), effects);
+                self.ask(put, effects);
             }
         }
     }
@@ -457,7 +457,7 @@ impl ReceiverMca {
         if goes_on {
             put.descriptor.channel_hops = d.message.descriptor.channel_hops;
         }
-        self.ask(Request::Put(Box::new(put)), effects);
+        self.ask(put, effects);
     }
 
     fn dead_lettered(&mut self, now: Timestamp, report: bool, effects: &mut Effects) {
@@ -501,7 +501,7 @@ impl ReceiverMca {
             Err(reason) => self.report_failed(now, reason, effects),
             Ok(name) => {
                 let put = report::pass_on(&message, name, syncpoint);
-                self.ask(Request::Put(Box::new(put)), effects);
+                self.ask(put, effects);
             }
         }
     }
@@ -532,7 +532,7 @@ impl ReceiverMca {
             now,
             syncpoint,
         );
-        self.ask(Request::Put(Box::new(put)), effects);
+        self.ask(put, effects);
     }
 
     fn report_dead_lettered(&mut self, now: Timestamp, effects: &mut Effects) {
@@ -561,7 +561,7 @@ impl ReceiverMca {
         let channel = self.config.channel.base.name.clone();
         let Some(d) = self.delivery() else { return };
         d.step = Step::Discard;
-        let request = Request::ReceiverDiscard {
+        let request = request::ReceiverDiscard {
             channel,
             message_id: d.message.descriptor.message_id,
             queue: ferrymq_engine::account_name(&d.remote_queue),

@@ -1,6 +1,6 @@
 //! How a conversation ends at the receiving end.
 
-use ferrymq_engine::Request;
+use ferrymq_engine::request;
 use ferrymq_types::Timestamp;
 
 use super::{
@@ -93,11 +93,14 @@ impl ReceiverMca {
         {
             // Nobody waits for the answer: the end of the connection backs it out as well.
             let ask = self.next_ask();
-            let request = Request::BackOut {
+            let request = request::BackOut {
                 id: batch.id,
                 cause: None,
             };
-            effects.push(ReceiverEffect::Ask { ask, request });
+            effects.push(ReceiverEffect::Ask {
+                ask,
+                request: request.into(),
+            });
         }
         self.refused = None;
         self.pending.drop_batch();

@@ -27,7 +27,7 @@ pub enum ReceiverInput {
         text: String,
     },
     /// An operator, or the end of the queue manager, wants it to end. That the channel stays stopped is the caller's to
-    /// remember ([`ferrymq_engine::Request::SetChannelStopped`]), since there may be no conversation to tell.
+    /// remember ([`Request::SetChannelStopped`]), since there may be no conversation to tell.
     StopRequested {
         /// How.
         mode: StopMode,

@@ -521,7 +521,8 @@ impl ReceiverMca {
         ask
     }
 
-    fn ask(&mut self, request: Request, effects: &mut Effects) {
+    fn ask(&mut self, request: impl Into<Request>, effects: &mut Effects) {
+        let request = request.into();
         let ask = self.next_ask();
         self.waiting = Some(ask);
         effects.push(ReceiverEffect::Ask { ask, request });

@@ -2,7 +2,7 @@
 //!
 //! It ends as a quiesced one does: earlier batches are confirmed and fast messages arrive. Refused batches are released.
 
-use ferrymq_engine::Request;
+use ferrymq_engine::request;
 use ferrymq_types::Timestamp;
 
 use super::{Effects, Purpose, SenderMca, SenderTimer};
@@ -101,7 +101,7 @@ impl SenderMca {
             .window
             .newest()
             .unwrap_or((row.last_batch, row.last_confirmed));
-        let request = Request::SettleSender {
+        let request = request::SettleSender {
             channel: self.config.channel.base.name.clone(),
             generation: row.generation,
             last_committed,

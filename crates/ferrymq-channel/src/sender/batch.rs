@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use ferrymq_engine::{Reply, Request, Transmission};
+use ferrymq_engine::{Reply, Request, Transmission, request};
 use ferrymq_types::{
     InternalProperty, Message, MessageDescriptor, MessageType, Persistence, ReasonCode, Timestamp,
     TransmissionHeader, UnitOfWorkId,
@@ -105,7 +105,7 @@ fn is_moving(message: &Message) -> bool {
 
 /// Whether `effects` make a batch durable.
 fn prepares(effects: &[SenderEffect]) -> bool {
-    let is_prepare = |(_, request): &(_, Request)| matches!(request, Request::PrepareBatch { .. });
+    let is_prepare = |(_, request): &(_, Request)| matches!(request, Request::PrepareBatch(_));
     effects
         .iter()
         .any(|effect| matches!(effect, SenderEffect::Ask(asked) if asked.iter().any(is_prepare)))
@@ -256,7 +256,7 @@ impl SenderMca {
         if room == 0 || bytes == 0 {
             return;
         }
-        let request = Request::SenderGet {
+        let request = request::SenderGet {
             channel: self.config.channel.base.name.clone(),
             messages_max: u32::try_from(room).unwrap_or(u32::MAX),
             bytes_max: bytes,
@@ -268,7 +268,7 @@ impl SenderMca {
 
     pub(super) fn got(&mut self, now: Timestamp, result: Answer, effects: &mut Effects) {
         match result {
-            Ok(Reply::Transmissions { messages, more }) => {
+            Ok(Reply::Transmissions(messages, more)) => {
                 self.drained = !more;
                 // While it ends, what was locked is released again by the close; fast ones are gone from the queue already.
                 let ends = self.is_stopping() || matches!(self.phase, Phase::Ending { .. });
@@ -303,7 +303,7 @@ impl SenderMca {
         if is_idle && now >= self.disconnect_deadline(now) {
             self.report(Event::DisconnectIntervalExpired, effects);
             // The next message starts it, not the queue manager.
-            let request = Request::SetChannelStarted {
+            let request = request::SetChannelStarted {
                 channel: self.config.channel.base.name.clone(),
                 started: false,
             };
@@ -452,7 +452,7 @@ impl SenderMca {
             return;
         };
         self.cancel_timer(SenderTimer::Batch, effects);
-        let request = Request::PrepareBatch {
+        let request = request::PrepareBatch {
             channel: self.config.channel.base.name.clone(),
             batch: batch.id,
             messages: batch.messages,
@@ -499,7 +499,7 @@ impl SenderMca {
             self.protocol_error(now, "a batch was confirmed that was not sent", effects);
             return;
         };
-        let request = Request::SettleSender {
+        let request = request::SettleSender {
             channel: self.config.channel.base.name.clone(),
             generation: record.row.generation,
             last_committed: confirmed.last_number,

@@ -1,6 +1,6 @@
 //! How a conversation begins at the sending end: the transmission queue, the addresses, the bind, and what was in doubt.
 
-use ferrymq_engine::{Reply, Request};
+use ferrymq_engine::{Reply, request};
 use ferrymq_objects::{MessageCompression, MessageSpeed};
 use ferrymq_types::{QueueManagerName, ReasonCode, Timestamp};
 
@@ -73,7 +73,7 @@ impl SenderMca {
         self.phase = Phase::Opening;
         self.report(Event::Starting, effects);
         self.set_state(ChannelState::Starting, effects);
-        let request = Request::OpenSender {
+        let request = request::OpenSender {
             channel: self.config.channel.base.name.clone(),
             transmission_queue: self.config.channel.transmission_queue.clone(),
         };
@@ -240,7 +240,7 @@ impl SenderMca {
         self.phase = Phase::Settling;
         let lost = self.fast.reconcile(self.details);
         self.count_lost(lost, effects);
-        let request = Request::SettleSender {
+        let request = request::SettleSender {
             channel: self.config.channel.base.name.clone(),
             generation: record.row.generation,
             last_committed: accepted.last_committed,

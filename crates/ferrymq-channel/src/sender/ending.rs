@@ -1,6 +1,6 @@
 //! How a conversation ends at the sending end, and what comes next: nothing, another try, or an operator.
 
-use ferrymq_engine::Request;
+use ferrymq_engine::request;
 use ferrymq_types::Timestamp;
 
 use super::{
@@ -63,7 +63,7 @@ impl SenderMca {
         self.phase = Phase::Ending {
             step: EndStep::Closing,
         };
-        let request = Request::CloseSender {
+        let request = request::CloseSender {
             channel: self.config.channel.base.name.clone(),
         };
         self.ask(Purpose::CloseInOrder, request, effects);
@@ -137,7 +137,7 @@ impl SenderMca {
         }
         if !matches!(self.phase, Phase::Resting | Phase::Ending { .. }) {
             self.release_refused(effects);
-            let request = Request::CloseSender {
+            let request = request::CloseSender {
                 channel: self.config.channel.base.name.clone(),
             };
             self.ask(Purpose::Close, request, effects);
@@ -225,7 +225,7 @@ impl SenderMca {
     }
 
     pub(super) fn mark_stopped(&mut self, stopped: bool, effects: &mut Effects) {
-        let request = Request::SetChannelStopped {
+        let request = request::SetChannelStopped {
             channel: self.config.channel.base.name.clone(),
             stopped,
         };

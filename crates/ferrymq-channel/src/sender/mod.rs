@@ -406,8 +406,7 @@ impl SenderMca {
         if conversation != self.conversation || self.phase == Phase::Resting {
             if let Purpose::Dispose(_, asked) = purpose {
                 self.disposal_answered_late(asked, &result, effects);
-            } else if let (Purpose::Get, Ok(Reply::Transmissions { messages, .. })) =
-                (purpose, result)
+            } else if let (Purpose::Get, Ok(Reply::Transmissions(messages, _))) = (purpose, result)
             {
                 let lost = messages.iter().filter(|t| t.fast).count();
                 self.count_lost(lost, effects);
@@ -517,7 +516,13 @@ impl SenderMca {
 
     /// Asks the queue manager, together with what it was asked just before: one sync makes both durable. Frames that leave
     /// between them wait for neither.
-    fn ask(&mut self, purpose: Purpose, request: Request, effects: &mut Effects) -> AskId {
+    fn ask(
+        &mut self,
+        purpose: Purpose,
+        request: impl Into<Request>,
+        effects: &mut Effects,
+    ) -> AskId {
+        let request = request.into();
         let ask = AskId(self.next_ask);
         self.next_ask = self.next_ask.saturating_add(1);
         self.asks.insert(ask, (self.conversation, purpose));

@@ -1,6 +1,6 @@
 //! A message that this end cannot send, or that the partner refused: dead-letter it here, discard it, or back the batch out.
 
-use ferrymq_engine::{Failure, Put, Reply, Request, Transmission};
+use ferrymq_engine::{Failure, Put, Reply, Request, Transmission, request};
 use ferrymq_types::{Message, MessageId, QueueName, ReasonCode, Timestamp};
 
 use super::batch::take_header_off;
@@ -236,7 +236,7 @@ impl SenderMca {
             return;
         }
         d.step = Step::DeadLetter;
-        let request = Request::SenderDeadLetter {
+        let request = request::SenderDeadLetter {
             channel,
             sequence: d.transmission.sequence,
             reason: d.reason,
@@ -245,7 +245,8 @@ impl SenderMca {
         self.ask_to_dispose(slot, request, effects);
     }
 
-    fn ask_to_dispose(&mut self, slot: Slot, request: Request, effects: &mut Effects) {
+    fn ask_to_dispose(&mut self, slot: Slot, request: impl Into<Request>, effects: &mut Effects) {
+        let request = request.into();
         let Some(d) = self.disposal(slot) else { return };
         let asked = Asked {
             step: d.step,
@@ -459,7 +460,7 @@ impl SenderMca {
         let channel = self.config.channel.base.name.clone();
         let Some(d) = self.disposal(slot) else { return };
         d.step = Step::Discard;
-        let request = Request::SenderDiscard {
+        let request = request::SenderDiscard {
             channel,
             sequence: d.transmission.sequence,
             reason: d.reason,

@@ -1,6 +1,6 @@
 //! Effects as lines of text, so that whole lists can be compared.
 
-use ferrymq_engine::Request;
+use ferrymq_engine::{Request, request};
 use ferrymq_types::Timestamp;
 
 use super::object_name;
@@ -27,53 +27,61 @@ pub(super) fn request(request: &Request) -> String {
             },
             text(&p.body)
         ),
-        Request::PutReceived { puts, .. } => format!("Puts {}", puts.len()),
-        Request::ChannelRows => "Rows".into(),
-        Request::Begin { .. } => "Begin".into(),
-        Request::BackOut { .. } => "BackOut".into(),
-        Request::OpenSender { .. } => "OpenSender".into(),
-        Request::SenderGet { messages_max, .. } => format!("Get {messages_max}"),
-        Request::PrepareBatch {
+        Request::PutReceived(request::PutReceived { puts, .. }) => format!("Puts {}", puts.len()),
+        Request::ChannelRows(_) => "Rows".into(),
+        Request::Begin(_) => "Begin".into(),
+        Request::BackOut(_) => "BackOut".into(),
+        Request::OpenSender(_) => "OpenSender".into(),
+        Request::SenderGet(request::SenderGet { messages_max, .. }) => {
+            format!("Get {messages_max}")
+        }
+        Request::PrepareBatch(request::PrepareBatch {
             first_number,
             last_number,
             ..
-        } => format!("Prepare {first_number}..{last_number}"),
-        Request::SettleSender {
+        }) => format!("Prepare {first_number}..{last_number}"),
+        Request::SettleSender(request::SettleSender {
             last_committed,
             release,
             ..
-        } => format!(
+        }) => format!(
             "Settle {last_committed}{}",
             if *release { " release" } else { "" }
         ),
-        Request::SenderDeadLetter {
+        Request::SenderDeadLetter(request::SenderDeadLetter {
             sequence,
             reason,
             report,
             ..
-        } => format!(
+        }) => format!(
             "DeadLetter #{sequence} {}{}",
             reason.get(),
             if *report { " with report" } else { "" }
         ),
-        Request::SenderDiscard {
+        Request::SenderDiscard(request::SenderDiscard {
             sequence, reason, ..
-        } => format!("Discard #{sequence} {}", reason.get()),
-        Request::CloseSender { .. } => "CloseSender".into(),
-        Request::OpenReceiver { generation, .. } => format!("OpenReceiver {generation}"),
-        Request::CommitReceived {
+        }) => format!("Discard #{sequence} {}", reason.get()),
+        Request::CloseSender(_) => "CloseSender".into(),
+        Request::OpenReceiver(request::OpenReceiver { generation, .. }) => {
+            format!("OpenReceiver {generation}")
+        }
+        Request::CommitReceived(request::CommitReceived {
             first_number,
             last_number,
             ..
-        } => format!("Commit {first_number}..{last_number}"),
-        Request::ReceiverDiscard {
+        }) => format!("Commit {first_number}..{last_number}"),
+        Request::ReceiverDiscard(request::ReceiverDiscard {
             queue, syncpoint, ..
-        } => format!(
+        }) => format!(
             "Account {queue}{}",
             if syncpoint.is_some() { " in batch" } else { "" }
         ),
-        Request::SetChannelStopped { stopped, .. } => format!("SetStopped {stopped}"),
-        Request::SetChannelStarted { started, .. } => format!("SetStarted {started}"),
+        Request::SetChannelStopped(request::SetChannelStopped { stopped, .. }) => {
+            format!("SetStopped {stopped}")
+        }
+        Request::SetChannelStarted(request::SetChannelStarted { started, .. }) => {
+            format!("SetStarted {started}")
+        }
         other => panic!("no channel asks for {other:?}"),
     }
 }

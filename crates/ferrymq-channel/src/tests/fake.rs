@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use ferrymq_engine::{
-    Failure, Put, PutDone, ReceiverState, Reply, Request, SenderState, Transmission,
+    ChannelRecords, Failure, Put, PutDone, ReceiverState, Reply, Request, SenderState,
+    Transmission, request,
 };
 use ferrymq_types::{
     BatchInDoubt, Message, MessageId, ObjectId, Persistence, ReasonCode, ReceiverRow, SenderRow,
@@ -155,9 +156,9 @@ impl SenderQueueManager {
     }
 
     fn get(&mut self, request: &Request) -> Option<Reply> {
-        let Request::SenderGet {
+        let Request::SenderGet(request::SenderGet {
             messages_max, fast, ..
-        } = request
+        }) = request
         else {
             unreachable!()
         };
@@ -177,10 +178,7 @@ impl SenderQueueManager {
                 fast,
             });
         }
-        (!list.is_empty()).then_some(Reply::Transmissions {
-            messages: list,
-            more: !self.available.is_empty(),
-        })
+        (!list.is_empty()).then_some(Reply::Transmissions(list, !self.available.is_empty()))
     }
 
     pub(super) fn answer(
@@ -195,25 +193,27 @@ impl SenderQueueManager {
             return Some(failed(reason));
         }
         Some(match request {
-            Request::OpenSender { .. } => {
+            Request::OpenSender(_) => {
                 self.release_unprepared();
                 Ok(self.state())
             }
-            Request::SenderGet { wait_until, .. } => match (self.get(&request), wait_until) {
-                (Some(reply), _) => Ok(reply),
-                (None, Some(until)) if until > now => {
-                    self.waiting = Some((ask, request, until));
-                    return None;
+            Request::SenderGet(request::SenderGet { wait_until, .. }) => {
+                match (self.get(&request), wait_until) {
+                    (Some(reply), _) => Ok(reply),
+                    (None, Some(until)) if until > now => {
+                        self.waiting = Some((ask, request, until));
+                        return None;
+                    }
+                    (None, _) => failed(ReasonCode::NO_MSG_AVAILABLE),
                 }
-                (None, _) => failed(ReasonCode::NO_MSG_AVAILABLE),
-            },
-            Request::PrepareBatch {
+            }
+            Request::PrepareBatch(request::PrepareBatch {
                 batch,
                 messages,
                 first_number,
                 last_number,
                 ..
-            } => {
+            }) => {
                 let locked = |s| Some((s, self.locked.remove(&s)?));
                 let held: BTreeMap<_, _> = messages.into_iter().filter_map(locked).collect();
                 assert!(
@@ -232,40 +232,40 @@ impl SenderQueueManager {
                 });
                 Ok(Reply::Done)
             }
-            Request::SettleSender {
+            Request::SettleSender(request::SettleSender {
                 last_committed,
                 last_batch,
                 partner,
                 release,
                 ..
-            } => self.settle(last_committed, last_batch, partner, release),
-            Request::SenderDeadLetter {
+            }) => self.settle(last_committed, last_batch, partner, release),
+            Request::SenderDeadLetter(request::SenderDeadLetter {
                 sequence, reason, ..
-            } => match self.take(sequence) {
+            }) => match self.take(sequence) {
                 Some(body) => {
                     self.dead.push((body, reason));
                     Ok(Reply::Done)
                 }
                 None => failed(ReasonCode::NO_MSG_AVAILABLE),
             },
-            Request::SenderDiscard {
+            Request::SenderDiscard(request::SenderDiscard {
                 sequence, reason, ..
-            } => match self.take(sequence) {
+            }) => match self.take(sequence) {
                 Some(body) => {
                     self.discarded.push((body, reason));
                     Ok(Reply::Done)
                 }
                 None => failed(ReasonCode::NO_MSG_AVAILABLE),
             },
-            Request::CloseSender { .. } => {
+            Request::CloseSender(_) => {
                 self.release_unprepared();
                 Ok(Reply::Done)
             }
-            Request::SetChannelStopped { stopped, .. } => {
+            Request::SetChannelStopped(request::SetChannelStopped { stopped, .. }) => {
                 self.stopped = stopped;
                 Ok(Reply::Done)
             }
-            Request::SetChannelStarted { .. } => Ok(Reply::Done),
+            Request::SetChannelStarted(_) => Ok(Reply::Done),
             Request::Put(put) => {
                 self.puts.push(*put);
                 Ok(put_done())
@@ -391,7 +391,7 @@ impl ReceiverQueueManager {
             return failed(reason);
         }
         match request {
-            Request::OpenReceiver { generation, .. } => {
+            Request::OpenReceiver(request::OpenReceiver { generation, .. }) => {
                 if generation < self.row.generation {
                     return failed(ReasonCode::CHANNEL_SEQUENCE_ERROR);
                 }
@@ -405,41 +405,41 @@ impl ReceiverQueueManager {
                     row: self.row.clone(),
                 }))
             }
-            Request::ChannelRows => Ok(Reply::Channels {
+            Request::ChannelRows(_) => Ok(Reply::Channels(ChannelRecords {
                 senders: Vec::new(),
                 receivers: vec![self.row.clone()],
                 stopped: Vec::new(),
                 started: Vec::new(),
-            }),
-            Request::Begin { id } => {
+            })),
+            Request::Begin(request::Begin { id }) => {
                 if self.finished.contains(&id) || self.open.insert(id, Vec::new()).is_some() {
                     return failed(reason(2255));
                 }
                 Ok(Reply::Done)
             }
-            Request::PutReceived { begin, puts } => {
+            Request::PutReceived(request::PutReceived { begin, puts }) => {
                 if let Some(id) = begin {
-                    self.answer(Request::Begin { id })?;
+                    self.answer(request::Begin { id }.into())?;
                 }
                 let done = puts.into_iter().take_while(|p| self.put(p.clone()).is_ok());
                 Ok(Reply::PutsDone(done.count()))
             }
-            Request::BackOut { id, .. } => {
+            Request::BackOut(request::BackOut { id, .. }) => {
                 self.open.remove(&id);
                 self.finished.push(id);
                 Ok(Reply::Done)
             }
             Request::Put(put) => self.put(*put),
-            Request::ReceiverDiscard { queue, reason, .. } => {
+            Request::ReceiverDiscard(request::ReceiverDiscard { queue, reason, .. }) => {
                 self.accounts.push(format!("{queue} {reason:?}"));
                 Ok(Reply::Done)
             }
-            Request::CommitReceived {
+            Request::CommitReceived(request::CommitReceived {
                 batch,
                 first_number,
                 last_number,
                 ..
-            } => {
+            }) => {
                 let messages = self.open.remove(&batch);
                 self.finished.push(batch);
                 if first_number != self.row.last_committed + 1 {

@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::collections::{BTreeMap, VecDeque};
 
-use ferrymq_engine::{Put, Reply, Request};
+use ferrymq_engine::{Put, Reply, Request, request};
 use ferrymq_types::{Timestamp, UnitOfWorkId};
 
 use super::effects::{receiver_line, sender_line};
@@ -161,7 +161,7 @@ impl Pair {
             // What is put together reads as if it were put one by one.
             if let ReceiverEffect::Ask {
                 ask,
-                request: Request::PutReceived { begin, puts },
+                request: Request::PutReceived(request::PutReceived { begin, puts }),
             } = effect
             {
                 self.put_received(ask, begin, puts);
@@ -196,7 +196,7 @@ impl Pair {
             .iter()
             .map(|p| lines(Request::Put(Box::new(p.clone()))))
             .collect();
-        let answer = self.to.answer(Request::PutReceived { begin, puts });
+        let answer = self.to.answer(request::PutReceived { begin, puts }.into());
         let done = match &answer {
             Ok(Reply::PutsDone(done)) => *done,
             _ => 0,

@@ -1,6 +1,6 @@
 //! Frames, answers and ends in any order: no panic, no commit out of order, nothing after the end.
 
-use ferrymq_engine::{Failure, PutDone, ReceiverState, Reply, Request};
+use ferrymq_engine::{Failure, PutDone, ReceiverState, Reply, Request, request};
 use ferrymq_types::{
     CorrelationId, MessageId, QueueManagerId, ReceiverRow, Timestamp, UnitOfWorkId,
 };
@@ -139,7 +139,7 @@ fn answer(request: &Request, fails: Option<u32>) -> Result<Reply, Failure> {
         });
     }
     Ok(match request {
-        Request::OpenReceiver { .. } => Reply::Receiver(ReceiverState {
+        Request::OpenReceiver(_) => Reply::Receiver(ReceiverState {
             row: ReceiverRow {
                 channel: channel_name(),
                 sender: QueueManagerId::default(),
@@ -150,7 +150,7 @@ fn answer(request: &Request, fails: Option<u32>) -> Result<Reply, Failure> {
                 reset_to: None,
             },
         }),
-        Request::PutReceived { puts, .. } => Reply::PutsDone(puts.len()),
+        Request::PutReceived(request::PutReceived { puts, .. }) => Reply::PutsDone(puts.len()),
         Request::Put(_) => Reply::Put(PutDone {
             message_id: MessageId::NONE,
             correlation_id: CorrelationId::NONE,
@@ -184,13 +184,15 @@ fn run_receiver(steps: Vec<Step>) -> usize {
                 None => continue,
                 Some((ask, request)) => {
                     let result = answer(&request, fails);
-                    if let (Request::CommitReceived { last_number, .. }, Ok(_)) =
-                        (&request, &result)
+                    if let (
+                        Request::CommitReceived(request::CommitReceived { last_number, .. }),
+                        Ok(_),
+                    ) = (&request, &result)
                     {
                         committed = *last_number;
                         batches += 1;
                     }
-                    if matches!(request, Request::CommitReceived { .. }) {
+                    if matches!(request, Request::CommitReceived(_)) {
                         in_commit = None;
                     }
                     ReceiverInput::Answered { ask, result }
@@ -212,11 +214,11 @@ fn run_receiver(steps: Vec<Step>) -> usize {
         for effect in effects.drain(..) {
             match effect {
                 ReceiverEffect::Ask { ask, request } => {
-                    if let Request::CommitReceived {
+                    if let Request::CommitReceived(request::CommitReceived {
                         first_number,
                         last_number,
                         ..
-                    } = &request
+                    }) = &request
                     {
                         assert_eq!(in_commit, None, "one commit at a time");
                         assert_eq!(*first_number, committed + 1, "inv_h1: the next batch");
@@ -344,7 +346,7 @@ fn run_sender(steps: Vec<SenderStep>, call_answer: CallAnswer) {
                 },
                 Some((ask, request)) => {
                     let prepare = match &request {
-                        Request::PrepareBatch { batch, .. } => Some(*batch),
+                        Request::PrepareBatch(request::PrepareBatch { batch, .. }) => Some(*batch),
                         _ => None,
                     };
                     let result = match fails {

@@ -1,6 +1,6 @@
 //! When channels start: the initiator's decisions, and a start that meets a stop.
 
-use ferrymq_engine::Reply;
+use ferrymq_engine::ChannelRecords;
 use ferrymq_objects::{Action, AttributeValue, Command, Definitions, ObjectKind};
 use ferrymq_types::{ChannelName, QueueManagerId};
 
@@ -61,14 +61,14 @@ impl Site {
             define(ObjectKind::ClusterReceiverChannel, "TO.QM1", "one"),
         );
         apply(&mut definitions, "QM2", define(kind, "QM1.TO.QM2", "two"));
-        let rows = Reply::Channels {
+        let rows = ChannelRecords {
             senders: Vec::new(),
             receivers: Vec::new(),
             stopped: Vec::new(),
             started: vec![channel_name()],
         };
         let objects = definitions.known_by(&qmgr(own)).unwrap();
-        let initiator = Initiator::recover(objects, rows, &mut Vec::new()).unwrap();
+        let initiator = Initiator::recover(objects, rows, &mut Vec::new());
         Self {
             definitions,
             initiator,

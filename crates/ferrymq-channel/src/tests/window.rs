@@ -480,13 +480,10 @@ fn regression_a_batch_ends_though_the_rest_of_the_queue_went_to_somebody_else() 
     let mut pair = Pair::running_with(sender, receiver);
     put(&mut pair, &["a", "b"]);
     let (ask, result) = pair.from.waiting_answer(pair.now).unwrap();
-    let Ok(ferrymq_engine::Reply::Transmissions { messages, .. }) = result else {
+    let Ok(ferrymq_engine::Reply::Transmissions(messages, _)) = result else {
         panic!("{result:?}");
     };
-    let result = Ok(ferrymq_engine::Reply::Transmissions {
-        messages,
-        more: true,
-    });
+    let result = Ok(ferrymq_engine::Reply::Transmissions(messages, true));
     pair.sender_input(SenderInput::Answered { ask, result });
     pair.settle();
     assert!(pair.lines(&["S send BatchEnd"]).is_empty());

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use ferrymq_engine::{
     ConnectionId, Effect, Engine, EngineBuilder, Event as EngineEvent, Input, ObjectName, Put,
-    Request, RequestId,
+    Request, RequestId, request,
 };
 use ferrymq_objects::{
     CHANNEL_INITIATION_QUEUE, DeliverySequence, Enabled, LocalQueue, ObjectMap, Queue, QueueBase,
@@ -229,7 +229,7 @@ impl World {
     fn put(&mut self, body: &str, to: &str, kind: Kind) {
         let message = transmission(body, to, kind);
         let put = Put::passing_on(&message, ObjectName::local(queue("QM2")));
-        self.from.ask(self.now, None, Request::Put(Box::new(put)));
+        self.from.ask(self.now, None, put.into());
     }
 
     fn sender_input(&mut self, input: SenderInput) {
@@ -585,7 +585,7 @@ fn a_message_is_not_dead_lettered_because_other_units_of_work_hold_the_memory() 
         )
     };
     let requests = vec![
-        (RequestId(9001), Request::Begin { id }),
+        (RequestId(9001), Request::from(request::Begin { id })),
         (RequestId(9002), Request::Put(Box::new(put))),
     ];
     world.to.step(

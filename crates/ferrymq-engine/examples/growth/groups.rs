@@ -11,14 +11,17 @@ const GROUPS: [(&str, &str); 10] = [
         "::Browse$ ::Unlock$ ::Begin ::Commit$ ::Prepare$ ::EndBranch ::BackOut ::Settle$ Deliveries ::Open$ ::Close$",
     ),
     ("Channel transfers", "Sender Receive PrepareBatch"),
-    ("Dead-letter requests", "DeadLetterRequest ::Move$ Job$"),
+    (
+        "Dead-letter requests",
+        "MovePage Job$ Import Sources OfGroups State ReleaseFault TakeOverdue DeadLetterStatistics AffectedBy RuleHits ResumeOperation ListMessages LocateMessage",
+    ),
     (
         "Status and listings",
         "Statistics Status Dump Account Dead Jobs Alerts Rows DynamicQueues OpenQueues Uncommitted MoveCounts DurableQueues",
     ),
     (
         "Subscriptions and topics",
-        "Topic Subscri Unsubscribe Retained Publications",
+        "Topic Subscri Unsubscribe Retained Publications Promise xchanged CheckRoom TermsOf DropRepeats Ended",
     ),
     ("Changes of definitions", "DefinitionsChanged"),
     ("Timers", "Ticked"),

@@ -144,31 +144,9 @@ mod tests {
         let mut rig = Rig::filled(Messages, 10);
         // The benchmark repeats the script.
         (0..15).for_each(|_| script::round(&mut rig, true));
-        for (kind, source) in [
-            ("Request", include_str!("../../src/api/request.rs")),
-            ("ClientRequest", include_str!("../../src/api/client.rs")),
-            ("HandOverRequest", include_str!("../../src/api/client.rs")),
-            (
-                "DeadLetterRequest",
-                include_str!("../../src/api/dead_letters.rs"),
-            ),
-            (
-                "TopicRequest",
-                include_str!("../../src/api/cluster_topics.rs"),
-            ),
-        ] {
-            let (_, rest) = source.split_once(&format!("pub enum {kind} {{")).unwrap();
-            let lines = rest.lines().take_while(|line| *line != "}");
-            let words =
-                lines.filter_map(|line| line.strip_prefix("    ")?.split([' ', '(', ',']).next());
-            for variant in words.filter(|word| word.starts_with(char::is_uppercase)) {
-                let is_group = ["Client", "DeadLetters", "HandOver", "Topics"].contains(&variant);
-                let row = format!("{kind}::{variant}");
-                assert!(
-                    is_group || rig.costs.contains_key(&row),
-                    "script.rs must send {row}"
-                );
-            }
+        for name in ferrymq_engine::Request::NAMES {
+            let row = format!("Request::{name}");
+            assert!(rig.costs.contains_key(&row), "script.rs must send {row}");
         }
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_engine::{
-    ChannelHealth, ClientRequest, ConsumerFilter, Input, MatchIds, Presence, Readiness, Request,
+    ChannelHealth, ConsumerFilter, Input, MatchIds, Presence, Readiness, request,
 };
 
 use crate::rig::{Rig, name, selector};
@@ -30,10 +30,10 @@ pub(crate) fn exchange(rig: &mut Rig) {
         rig.run_for(PAGES, PERIOD);
     }
     rig.cool();
-    rig.client(ClientRequest::EndInquiries);
-    rig.client(ClientRequest::ShortenHolds);
-    rig.client(ClientRequest::Leaving);
-    rig.client(ClientRequest::DrainAll);
+    rig.ask(request::EndInquiries);
+    rig.ask(request::ShortenHolds);
+    rig.ask(request::Leaving);
+    rig.ask(request::DrainAll);
     rig.run_for(PAGES, PERIOD);
     set(rig, None);
     rig.tick();
@@ -41,9 +41,6 @@ pub(crate) fn exchange(rig: &mut Rig) {
 
 fn set(rig: &mut Rig, presence: Option<Arc<Presence>>) {
     rig.cool();
-    rig.send(Request::Client(ClientRequest::SetPresence(
-        name("QM2"),
-        presence,
-    )));
+    rig.send(request::SetPresence(name("QM2"), presence));
     rig.run_for(PAGES, PERIOD);
 }

@@ -9,9 +9,9 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use ferrymq_engine::{
-    ClientReply, ClientRequest, ConnectionId, Context, Effect, Engine, EngineBuilder, Failure, Get,
-    HandleId, Input, InputUse, JmsSubscription, Limits, Object, ObjectName, OpenOptions, Presence,
-    Put, PutOptions, Reply, Request, RequestId, Source, TopicName, count_work,
+    ConnectionId, Context, Effect, Engine, EngineBuilder, Failure, Get, HandleId, Input, InputUse,
+    JmsSubscription, Limits, Object, ObjectName, OpenOptions, Presence, Put, PutOptions, Reply,
+    Request, RequestId, Source, TopicName, count_work, request,
 };
 use ferrymq_objects::{
     Action, Attributes, Command, Definitions, HomeTable, KeptKind, KeptName, LocalQueue,
@@ -99,11 +99,15 @@ pub(crate) fn message(queue: &str, syncpoint: Option<UnitOfWorkId>) -> Put {
     }
 }
 
-pub(crate) fn durable(name: &str) -> ClientRequest {
-    let mut wanted = JmsSubscription::default();
-    (wanted.name, wanted.topic) = (Some(name.to_owned()), topic(name));
-    (wanted.durable, wanted.shared) = (true, true);
-    ClientRequest::AttachSubscription(Box::new(wanted))
+pub(crate) fn durable(name: &str) -> Request {
+    let wanted = JmsSubscription {
+        name: Some(name.to_owned()),
+        topic: topic(name),
+        durable: true,
+        shared: true,
+        ..JmsSubscription::default()
+    };
+    request::AttachSubscription(Box::new(wanted)).into()
 }
 
 fn add_queue(definitions: &mut QueueManager, number: u64, usage: Usage) {
@@ -205,16 +209,6 @@ fn variant(kind: &str, value: &impl Debug) -> String {
     format!("{kind}::{variant}")
 }
 
-fn row_of(request: &Request) -> String {
-    match request {
-        Request::Client(ClientRequest::Topics(inner)) => variant("TopicRequest", inner),
-        Request::Client(ClientRequest::HandOver(inner)) => variant("HandOverRequest", inner),
-        Request::Client(inner) => variant("ClientRequest", inner),
-        Request::DeadLetters(inner) => variant("DeadLetterRequest", inner),
-        other => variant("Request", other),
-    }
-}
-
 pub(crate) struct Rig {
     engine: Engine,
     definitions: Definitions,
@@ -269,7 +263,7 @@ impl Rig {
         };
         (0..size).for_each(|number| rig.add(dimension, number));
         rig.add_home(HomeKey::Default);
-        rig.watch("ClientRequest::WatchPresence");
+        rig.watch("Request::WatchPresence");
         rig.costs.clear();
         // Otherwise the timers that are due would count in the ticks of a listing.
         rig.tick();
@@ -318,8 +312,8 @@ impl Rig {
     pub(crate) fn add_home(&mut self, key: HomeKey) {
         let home = Home::new(name("QM1"), HomeState::Active, self.number());
         self.homes.set(key, Some(home));
-        let request = ClientRequest::SetHomes(Some(Arc::new(self.homes.clone())));
-        self.send_as("ClientRequest::SetHomes", Request::Client(request));
+        let request = request::SetHomes(Some(Arc::new(self.homes.clone())));
+        self.send_as("Request::SetHomes", request);
     }
 
     /// Lets a minute pass, and runs all pages of the work that is due then.
@@ -359,7 +353,7 @@ impl Rig {
                 self.wait(selector(&format!("tenant = 't{number}'")));
             }
             Dimension::Subscriptions => {
-                self.client(durable(&format!("s{number}")));
+                self.ask(durable(&format!("s{number}")));
                 self.add_home(HomeKey::Subscription(format!("s{number}")));
                 if number.is_multiple_of(2) {
                     let (kind, name) = (
@@ -378,7 +372,7 @@ impl Rig {
                 if number.is_multiple_of(2) {
                     self.put(message(&queue, None));
                     let (handle, _) = self.open(&queue);
-                    self.ask(Request::Get(Get::of(Source::Handle(handle))));
+                    self.ask(Get::of(Source::Handle(handle)));
                 } else {
                     self.open(MODEL);
                 }
@@ -427,7 +421,7 @@ impl Rig {
                 id: WATCH, reply, ..
             } = effect
             {
-                let Ok(Reply::Client(ClientReply::Presence(presence))) = reply else {
+                let Ok(Reply::Presence(presence)) = reply else {
                     panic!("no presence: {reply:?}");
                 };
                 self.presence.clone_from(presence);
@@ -441,8 +435,8 @@ impl Rig {
 
     /// As in the runtime, a watcher holds the presence, so the engine does not free the one that it replaces.
     fn watch(&mut self, row: &str) -> Vec<Effect> {
-        let watch = Request::Client(ClientRequest::WatchPresence(self.presence.clone()));
-        let (connection, requests) = (WATCHER, vec![(WATCH, watch)]);
+        let watch = request::WatchPresence(self.presence.clone());
+        let (connection, requests) = (WATCHER, vec![(WATCH, watch.into())]);
         self.step(
             row,
             Input::Requests {
@@ -460,8 +454,10 @@ impl Rig {
     pub(crate) fn send_as(
         &mut self,
         row: &str,
-        request: Request,
+        request: impl Into<Request>,
     ) -> Option<Result<Reply, Failure>> {
+        let request = request.into();
+        let is_expected = request.reply_check();
         let asked = RequestId(self.number());
         let input = Input::Requests {
             connection: self.connection,
@@ -472,26 +468,27 @@ impl Rig {
             effects.extend(self.step(row, Input::Ticked));
         }
         effects.into_iter().find_map(|effect| match effect {
-            Effect::Reply { id, reply, .. } if id == asked => Some(reply),
+            Effect::Reply { id, reply, .. } if id == asked => {
+                assert!(reply.clone().map_or(true, is_expected), "{row}: {reply:?}");
+                Some(reply)
+            }
             _ => None,
         })
     }
 
     /// For a request that may wait or be refused.
-    pub(crate) fn send(&mut self, request: Request) {
-        self.send_as(&row_of(&request), request);
+    pub(crate) fn send(&mut self, request: impl Into<Request>) {
+        let request = request.into();
+        self.send_as(&variant("Request", &request), request);
     }
 
-    pub(crate) fn ask(&mut self, request: Request) -> Reply {
-        let row = row_of(&request);
+    pub(crate) fn ask(&mut self, request: impl Into<Request>) -> Reply {
+        let request = request.into();
+        let row = variant("Request", &request);
         match self.send_as(&row, request) {
             Some(Ok(reply)) => reply,
             other => panic!("{row}: {other:?}"),
         }
-    }
-
-    pub(crate) fn client(&mut self, request: ClientRequest) -> Reply {
-        self.ask(Request::Client(request))
     }
 
     pub(crate) fn connect(&mut self) {
@@ -503,12 +500,12 @@ impl Rig {
     }
 
     pub(crate) fn put(&mut self, put: Put) {
-        self.ask(Request::Put(Box::new(put)));
+        self.ask(put);
     }
 
     pub(crate) fn begin(&mut self) -> UnitOfWorkId {
         let id = self.unit();
-        self.ask(Request::Begin { id });
+        self.ask(request::Begin { id });
         id
     }
 
@@ -530,7 +527,7 @@ impl Rig {
             set: true,
             ..OpenOptions::default()
         };
-        let open = Request::Open {
+        let open = request::Open {
             name: ObjectName::local(name(queue)),
             options,
             dynamic_name: (queue == MODEL).then(|| "REPLY.*".to_owned()),
@@ -545,7 +542,7 @@ impl Rig {
     /// Starts a consumer of `AWAITED`.
     pub(crate) fn wait(&mut self, selector: Option<Arc<Selector>>) -> RequestId {
         let ((handle, _), id) = (self.open_selecting("AWAITED", selector), self.unit());
-        self.client(ClientRequest::BeginPrefetch { id });
+        self.ask(request::BeginPrefetch { id });
         let get = Get {
             wait_until: Some(START.saturating_add(DAY)),
             ..Get::of(Source::Handle(handle))

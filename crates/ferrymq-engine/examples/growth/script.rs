@@ -4,10 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_engine::{
-    Browse, BrowseStep, ChannelHealth, ClientReply, ClientRequest as Client, CloseOption, Closing,
-    DeadLetterRequest as Dead, Get, Got, HandOverRequest, Input, JobControl, Listing, MatchIds,
-    Move, MoveExpiry, MoveFilter, MoveTo, Object, OpenOptions, Reply, Request, Resolution,
-    SenderClaim, Settlement, Source, Subscribe, TopicReply, TopicRequest,
+    Browse, BrowseStep, ChannelHealth, CloseOption, Closing, FailedCalls, Get, Got, Input,
+    JobControl, Listing, MatchIds, Move, MoveExpiry, MoveFilter, MoveTo, Object, OpenOptions,
+    Reply, Request, Resolution, SenderClaim, Settlement, Source, Subscribe, request,
 };
 use ferrymq_objects::{Action, KeptKind, ObjectKind, Usage};
 use ferrymq_types::{
@@ -70,7 +69,7 @@ fn run(rig: &mut Rig, part: impl Fn(&mut Rig), is_timed: bool) {
     rig.is_timed = is_timed;
     rig.connect();
     part(rig);
-    rig.client(Client::Closing);
+    rig.ask(request::OrderlyClose);
     let connection = rig.connection;
     rig.input(Input::Disconnected { connection });
 }
@@ -86,31 +85,31 @@ fn cycle(rig: &mut Rig, syncpoint: Option<UnitOfWorkId>) -> Got {
         syncpoint,
         ..Get::of(Source::Queue(name("DEEP")))
     };
-    let Reply::Got(got) = rig.ask(Request::Get(get)) else {
+    let Reply::Got(got) = rig.ask(get) else {
         panic!("no message");
     };
     got
 }
 
 fn messaging(rig: &mut Rig) {
-    rig.client(Client::RunAs {
+    rig.ask(request::RunAs {
         user: who(),
         administrator: true,
     });
-    rig.client(Client::SetClientId(who()));
-    rig.client(Client::AllowInspection);
-    rig.client(Client::AllowOverflow);
+    rig.ask(request::SetClientId(who()));
+    rig.ask(request::AllowInspection);
+    rig.ask(request::AllowOverflow);
     let deep = ferrymq_engine::ObjectName::local(name("DEEP"));
-    rig.client(Client::DefaultPersistence(Box::new(Object::Named(deep))));
+    rig.ask(request::DefaultPersistence(Box::new(Object::Named(deep))));
     let (got, queue) = (cycle(rig, None), name("DEEP"));
-    rig.client(Client::MessageLength(name("DEEP"), got.sequence));
-    rig.client(Client::Restore { queue, got });
+    rig.ask(request::MessageLength(name("DEEP"), got.sequence));
+    rig.ask(request::Restore { queue, got });
     let (handle, _) = rig.open("DEEP");
-    rig.ask(Request::Browse(Browse {
+    rig.ask(Browse {
         lock: true,
         ..Browse::of(BrowseStep::FirstOf(handle))
-    }));
-    rig.ask(Request::Unlock { handle });
+    });
+    rig.ask(request::Unlock { handle });
     let mut get = Get::of(Source::Handle(handle));
     get.matching.message_id = Some(ABSENT);
     rig.send(Request::Get(get));
@@ -122,39 +121,39 @@ fn messaging(rig: &mut Rig) {
 
 fn units(rig: &mut Rig) {
     branches(rig);
-    let ends: [fn(UnitOfWorkId, Vec<Sequence>) -> Request; 8] = [
-        |id, _| Request::Commit { id },
-        |id, _| Request::BackOut { id, cause: None },
-        |of, messages| Request::Settle {
-            of,
-            messages,
-            settlement: Settlement::Commit(None),
-            cause: None,
+    let ends: [fn(UnitOfWorkId, Vec<Sequence>) -> Request; 6] = [
+        |id, _| request::BackOut { id, cause: None }.into(),
+        |of, messages| {
+            request::Settle {
+                of,
+                messages,
+                settlement: Settlement::Commit(None),
+                cause: None,
+            }
+            .into()
         },
-        |id, _| Request::Client(Client::BackOut { id, cause: None }),
         |id, _| {
-            Request::Client(Client::Resolve {
+            Request::from(request::ResolveOutcome {
                 id,
                 age: Duration::ZERO,
             })
         },
         |id, _| {
-            Request::Client(Client::Commit {
+            Request::from(request::Commit {
                 id,
-                failures_seen: 0,
-                failures_outside: 0,
+                failures: Some(FailedCalls::default()),
             })
         },
         |of, messages| {
-            Request::Client(Client::BackOutDeliveries {
+            Request::from(request::Settle {
                 of,
                 messages,
-                id: None,
+                settlement: Settlement::BackOut(None),
                 cause: None,
             })
         },
         |of, _| {
-            Request::Client(Client::ReturnDeliveries {
+            Request::from(request::ReturnDeliveries {
                 of,
                 messages: None,
                 perhaps_shown: false,
@@ -170,11 +169,11 @@ fn units(rig: &mut Rig) {
             messages: 1,
         });
         rig.ask(end(id, vec![got.sequence]));
-        rig.ask(Request::GetUnitOfWork { id });
-        rig.client(Client::Inquire { id });
+        rig.ask(request::GetUnitOfWork { id });
+        rig.ask(request::InquireOutcome { id });
     }
     let id = rig.unit();
-    rig.client(Client::BeginJmsPrefetch {
+    rig.ask(request::BeginJmsPrefetch {
         id,
         is_transacted: true,
         shares_keys_with: None,
@@ -190,15 +189,14 @@ fn branches(rig: &mut Rig) {
     };
     let id = rig.begin();
     cycle(rig, Some(id));
-    rig.client(Client::Prepare {
+    rig.ask(request::Prepare {
         id,
-        failures_seen: 0,
-        failures_outside: 0,
+        failures: FailedCalls::default(),
         branch: branch(),
     });
-    rig.client(Client::Branches(branch()));
-    rig.client(Client::BranchCounts);
-    rig.client(Client::EndBranch(
+    rig.ask(request::Branches(branch()));
+    rig.ask(request::BranchCounts);
+    rig.ask(request::EndBranch(
         branch(),
         ferrymq_engine::BranchEnd::Commit,
     ));
@@ -207,85 +205,85 @@ fn branches(rig: &mut Rig) {
 fn queues(rig: &mut Rig) {
     let (handle, queue) = rig.open(MODEL);
     let change = |value| attributes(ObjectKind::LocalQueue, &[("GET", value)]);
-    rig.ask(Request::Inquire {
-        handle: Some(handle),
-    });
-    rig.ask(Request::Set {
+    rig.ask(request::InquireQueueManager);
+    rig.ask(request::Inquire { handle });
+    rig.ask(request::Set {
         handle,
         attributes: change("DISABLED"),
     });
-    rig.client(Client::FindDynamic(vec![queue.clone()]));
-    rig.ask(Request::AlterQueue {
+    rig.ask(request::FindDynamic(vec![queue.clone()]));
+    rig.ask(request::AlterQueue {
         queue,
         attributes: change("ENABLED"),
     });
-    rig.ask(Request::Close {
+    rig.ask(request::Close {
         handle,
         option: CloseOption::None,
     });
     rig.put(message("SMALL", None));
-    rig.ask(Request::Clear {
+    rig.ask(request::Clear {
         queue: name("SMALL"),
         who: who(),
     });
-    rig.ask(Request::CloseQueue {
+    rig.ask(request::CloseQueue {
         queue: name("SMALL"),
         closing: Closing::Deletion { purge: true },
         who: who(),
     });
-    rig.ask(Request::ReopenQueue {
+    rig.ask(request::ReopenQueue {
         queue: name("SMALL"),
     });
 }
 
 fn status(rig: &mut Rig) {
     for request in [
-        Request::Account {
+        Request::from(request::Account {
             after: 0,
             since: Timestamp::ZERO,
             limit: 10,
-        },
-        Request::Jobs,
-        Request::ChannelRows,
-        Request::Client(Client::StatisticsOf(name("AWAITED"))),
-        Request::Client(Client::UnscopedIds),
-        Request::Client(Client::OutcomeWindow),
+        }),
+        request::Jobs.into(),
+        request::ChannelRows.into(),
+        request::StatisticsOf(name("AWAITED")).into(),
+        request::UnscopedIds.into(),
+        request::OutcomeWindow.into(),
     ] {
         rig.ask(request);
     }
 }
 
 fn listings(rig: &mut Rig) {
-    let dead = |request| Request::DeadLetters(Box::new(request));
     let ids = MatchIds {
         message_id: Some(ABSENT),
         ..MatchIds::default()
     };
     for request in [
-        Request::QueueStatistics {
+        Request::from(request::QueueStatistics {
             beginning: String::new(),
-        },
-        Request::Dump {
+        }),
+        request::Dump {
             after: None,
             limit: 10,
-        },
-        Request::DeadGroups {
+        }
+        .into(),
+        request::DeadGroups {
             after: None,
             limit: 10,
-        },
-        Request::FindDead { message_id: ABSENT },
-        Request::Alerts,
-        Request::DynamicQueues,
-        Request::OpenQueues,
-        Request::TopicStatus,
-        Request::Client(Client::Uncommitted),
-        Request::Client(Client::MoveCounts),
-        Request::Client(Client::DurableQueues),
-        Request::Client(Client::Topics(Box::new(TopicRequest::Strays))),
-        dead(Dead::RetrySources),
-        dead(Dead::Statistics),
-        dead(Dead::Locate(ids, None)),
-        dead(Dead::AffectedBy(rig.definitions())),
+        }
+        .into(),
+        request::FindDead { message_id: ABSENT }.into(),
+        request::Alerts.into(),
+        request::DynamicQueues.into(),
+        request::OpenQueues.into(),
+        request::TopicStatus.into(),
+        request::Uncommitted.into(),
+        request::MoveCounts.into(),
+        request::DurableQueues.into(),
+        request::StraySubscriptions.into(),
+        request::RetrySources.into(),
+        request::DeadLetterStatistics.into(),
+        request::LocateMessage(ids, None).into(),
+        request::AffectedBy(rig.definitions()).into(),
     ] {
         // So each follows itself, and not a listing that is long only in the large engine.
         rig.is_timed = false;
@@ -293,13 +291,6 @@ fn listings(rig: &mut Rig) {
         rig.is_timed = true;
         rig.cool();
         rig.ask(request);
-    }
-}
-
-fn topics(rig: &mut Rig, request: TopicRequest) -> Option<TopicReply> {
-    match rig.client(Client::Topics(Box::new(request))) {
-        Reply::Client(ClientReply::Topics(reply)) => Some(reply),
-        _ => None,
     }
 }
 
@@ -313,15 +304,13 @@ fn subscribe(rig: &mut Rig, name: &str) {
         create: true,
         ..Subscribe::default()
     };
-    let Reply::Subscribed(made) = rig.ask(Request::Subscribe(Box::new(wanted))) else {
+    let Reply::Subscribed(made) = rig.ask(wanted) else {
         panic!("no subscription");
     };
     let handle = made.handle;
-    rig.send(Request::RequestPublications { handle });
-    if let Some(TopicReply::Terms(terms)) = topics(rig, TopicRequest::Terms(handle)) {
-        rig.send(Request::Client(Client::Topics(Box::new(
-            TopicRequest::FindRetained(terms),
-        ))));
+    rig.send(request::RequestPublications { handle });
+    if let Reply::Terms(terms) = rig.ask(request::TermsOf(handle)) {
+        rig.send(request::FindRetained(terms));
     }
     reconnect(rig);
 }
@@ -337,48 +326,48 @@ fn subscriptions(rig: &mut Rig) {
         output: true,
         ..OpenOptions::default()
     };
-    rig.ask(Request::OpenTopic {
+    rig.ask(request::OpenTopic {
         name: topic("news"),
         options,
     });
-    rig.client(durable("news"));
+    rig.ask(durable("news"));
     let mut publication = message("SMALL", None);
     (publication.object, publication.options.retain) = (Object::Topic(topic("news")), true);
     rig.put(publication);
     subscribe(rig, "own");
-    rig.ask(Request::GiveRetained {
+    rig.ask(request::GiveRetained {
         subscription: "own".to_owned(),
     });
-    rig.ask(Request::ClearRetained {
+    rig.ask(request::ClearRetained {
         topic: "news".to_owned(),
         who: who(),
     });
-    rig.ask(Request::DeleteSubscription {
+    rig.ask(request::DeleteSubscription {
         name: "own".to_owned(),
     });
-    rig.client(Client::FindSubscription("news".to_owned()));
-    rig.client(Client::Unsubscribe("news".to_owned()));
+    rig.ask(request::FindSubscription("news".to_owned()));
+    rig.ask(request::Unsubscribe("news".to_owned()));
 }
 
 fn moving_subscriptions(rig: &mut Rig) {
     let moved = || "moved".to_owned();
     subscribe(rig, "old");
-    topics(rig, TopicRequest::Rename("old".to_owned(), moved()));
-    let Some(TopicReply::Subscription(found)) = topics(rig, TopicRequest::Find(moved())) else {
+    rig.ask(request::RenameSubscription("old".to_owned(), moved()));
+    let Reply::Exported(found) = rig.ask(request::ExportSubscription(moved())) else {
         panic!("no subscription");
     };
     for request in [
-        TopicRequest::CheckRoom("news".to_owned()),
-        TopicRequest::CheckRoomFor(2),
-        TopicRequest::Match(Box::new(found.row.clone())),
-        TopicRequest::Adopt(Box::new(found.row), found.queue_settings),
-        TopicRequest::DropRepeats(moved(), vec![Sequence::ZERO]),
-        TopicRequest::Detach(moved()),
-        TopicRequest::EndEmpty(moved()),
-        TopicRequest::ListEnded,
-        TopicRequest::ForgetEnded(Vec::new()),
+        Request::from(request::CheckRoom("news".to_owned())),
+        request::CheckRoomFor(2).into(),
+        request::MatchSubscription(Box::new(found.row.clone())).into(),
+        request::AdoptSubscription(Box::new(found.row), found.queue_settings).into(),
+        request::DropRepeats(moved(), vec![Sequence::ZERO]).into(),
+        request::DetachSubscription(moved()).into(),
+        request::EndEmptySubscription(moved()).into(),
+        request::ListEnded.into(),
+        request::ForgetEnded(Vec::new()).into(),
     ] {
-        topics(rig, request);
+        rig.ask(request);
     }
 }
 
@@ -388,31 +377,33 @@ fn dead_letters(rig: &mut Rig) {
     let mut listing = Listing::new(name("DEEP"));
     listing.max = 10;
     for request in [
-        Dead::Import {
+        Request::from(request::Import {
             queue: name("DLQ"),
-            messages: vec![copy()],
+            messages: vec![(copy(), None)],
             who: who(),
-        },
-        Dead::ImportScheduled {
+        }),
+        request::Import {
             queue: name("SMALL"),
             messages: vec![(copy(), None)],
             who: who(),
-        },
-        Dead::UndoSources(None),
-        Dead::FirstOfGroups(vec![(dlq, 0)]),
-        Dead::SubscribersOfGroups(vec![(dlq, 0)]),
-        Dead::State(dlq, got.sequence),
-        Dead::ReleaseFault(name("DEEP")),
-        Dead::TakeOverdue,
-        Dead::RuleHits,
-        Dead::Resume {
+        }
+        .into(),
+        request::UndoSources(None).into(),
+        request::FirstOfGroups(vec![(dlq, 0)]).into(),
+        request::SubscribersOfGroups(vec![(dlq, 0)]).into(),
+        request::MessageState(dlq, got.sequence).into(),
+        request::ReleaseFault(name("DEEP")).into(),
+        request::TakeOverdue.into(),
+        request::RuleHits.into(),
+        request::ResumeOperation {
             operation: 1,
             after: None,
-        },
-        Dead::List(Box::new(listing)),
-        Dead::CountStates(name("DEEP")),
+        }
+        .into(),
+        request::ListMessages(Box::new(listing)).into(),
+        request::CountStates(name("DEEP")).into(),
     ] {
-        rig.ask(Request::DeadLetters(Box::new(request)));
+        rig.ask(request);
     }
 }
 
@@ -431,11 +422,7 @@ fn redrive(rig: &mut Rig) {
         keeps_cycles: false,
         job: None,
     });
-    rig.ask(Request::Move(page.clone()));
-    rig.ask(Request::DeadLetters(Box::new(Dead::Page(
-        page,
-        Box::default(),
-    ))));
+    rig.ask(request::MovePage(page, Some(Box::default())));
     let order = Box::new(JobOrder {
         from: name("DEEP"),
         to: Some(name("SMALL")),
@@ -449,86 +436,84 @@ fn redrive(rig: &mut Rig) {
         who: who(),
         why: "repaired".to_owned(),
     });
-    let bounded = Dead::PlanJob(order.clone(), Sequence::new(1));
-    for plan in [
-        Request::PlanJob(order),
-        Request::DeadLetters(Box::new(bounded)),
-    ] {
-        if let Reply::Job(job) = rig.ask(plan) {
-            rig.ask(Request::ControlJob {
-                id: job.id,
-                control: JobControl::Cancel,
-            });
-        }
+    if let Reply::Job(job) = rig.ask(request::PlanJob(order, None)) {
+        rig.ask(request::ControlJob {
+            id: job.id,
+            control: JobControl::Cancel,
+        });
     }
 }
 
 fn sender(rig: &mut Rig) {
     let (channel, reason) = (|| name(CHANNEL), ReasonCode::MSG_TOO_BIG_FOR_Q_MGR);
     (0..3).for_each(|_| rig.put(message("REMOTE", None)));
-    rig.client(Client::CheckChannelTrigger(channel()));
-    let open = Request::OpenSender {
+    rig.ask(request::CheckChannelTrigger(channel()));
+    let open = request::OpenSender {
         channel: channel(),
         transmission_queue: name("OTHER"),
     };
     let Reply::Sender(state) = rig.ask(open) else {
         panic!("no sender");
     };
-    let get = Request::SenderGet {
+    let get = request::SenderGet {
         channel: channel(),
         messages_max: 3,
         bytes_max: 1 << 20,
         fast: false,
         wait_until: None,
     };
-    let Reply::Transmissions { messages, .. } = rig.ask(get) else {
+    let Reply::Transmissions(messages, _) = rig.ask(get) else {
         panic!("no messages");
     };
     let (batch, number) = (rig.unit(), state.last_sent + 1);
-    rig.ask(Request::SenderDeadLetter {
+    rig.ask(request::SenderDeadLetter {
         channel: channel(),
         sequence: messages[0].sequence,
         reason,
         report: false,
     });
-    rig.send(Request::SenderDiscard {
+    rig.send(request::SenderDiscard {
         channel: channel(),
         sequence: messages[1].sequence,
         reason,
     });
     for request in [
-        Request::PrepareBatch {
+        Request::from(request::PrepareBatch {
             channel: channel(),
             batch,
             messages: vec![messages[2].sequence],
             first_number: number,
             last_number: number,
-        },
-        Request::SettleSender {
+        }),
+        request::SettleSender {
             channel: channel(),
             generation: state.row.generation,
             last_committed: number,
             last_batch: batch,
             partner: (name("OTHER"), PARTNER),
             release: false,
-        },
-        Request::CloseSender { channel: channel() },
-        Request::ResetSender {
+        }
+        .into(),
+        request::CloseSender { channel: channel() }.into(),
+        request::ResetSender {
             channel: channel(),
             number: 1,
-        },
-        Request::SetChannelStopped {
+        }
+        .into(),
+        request::SetChannelStopped {
             channel: channel(),
             stopped: false,
-        },
-        Request::SetChannelStarted {
+        }
+        .into(),
+        request::SetChannelStarted {
             channel: channel(),
             started: true,
-        },
+        }
+        .into(),
     ] {
         rig.ask(request);
     }
-    rig.send(Request::ResolveSender {
+    rig.send(request::ResolveSender {
         channel: channel(),
         resolution: Resolution::BackOut,
     });
@@ -536,7 +521,7 @@ fn sender(rig: &mut Rig) {
 
 fn receiver(rig: &mut Rig) {
     let (channel, batch, generation) = (|| name("FROM.OTHER"), rig.unit(), rig.number());
-    let open = Request::OpenReceiver {
+    let open = request::OpenReceiver {
         channel: channel(),
         sender: PARTNER,
         sender_name: name("OTHER"),
@@ -548,29 +533,31 @@ fn receiver(rig: &mut Rig) {
     };
     let number = state.row.last_committed + 1;
     for request in [
-        Request::PutReceived {
+        Request::from(request::PutReceived {
             begin: Some(batch),
             puts: vec![message("DEEP", Some(batch))],
-        },
-        Request::ReceiverDiscard {
+        }),
+        request::ReceiverDiscard {
             channel: channel(),
             message_id: ABSENT,
             queue: name("DEEP"),
             reason: AccountReason::Cleared,
             syncpoint: Some(batch),
-        },
-        Request::CommitReceived {
+        }
+        .into(),
+        request::CommitReceived {
             channel: channel(),
             sender: PARTNER,
             batch,
             first_number: number,
             last_number: number,
-        },
+        }
+        .into(),
     ] {
         rig.ask(request);
     }
     reconnect(rig);
-    rig.ask(Request::ResetReceiver {
+    rig.ask(request::ResetReceiver {
         channel: channel(),
         number: 1,
     });
@@ -587,41 +574,40 @@ fn members(rig: &mut Rig) {
     ];
     rig.add_home(HomeKey::Input(name("AWAITED")));
     let general = [
-        Client::WatchPresence(None),
-        Client::SetDeleted([name("GONE")].into()),
-        Client::SetMembers(Vec::new()),
-        Client::HomeUse(keys),
-        Client::RenameHiddenQueues,
-        Client::PauseMoves(1, vec![name("DEEP")]),
-        Client::ArrivedAfter(Sequence::ZERO, vec![name("DEEP")]),
-        Client::Flush(member()),
-        Client::FlushPaused,
-        Client::SendQueue {
+        Request::from(request::WatchPresence(None)),
+        request::SetDeleted([name("GONE")].into()).into(),
+        request::SetMembers(Vec::new()).into(),
+        request::HomeUse(keys).into(),
+        request::RenameHiddenQueues.into(),
+        request::PauseMoves(1, vec![name("DEEP")]).into(),
+        request::ArrivedAfter(Sequence::ZERO, vec![name("DEEP")]).into(),
+        request::Flush(member()).into(),
+        request::FlushPaused.into(),
+        request::SendQueue {
             queue: name("SMALL"),
             to: member(),
             target: name("SMALL"),
-        },
+        }
+        .into(),
     ];
     let hand_over = [
-        HandOverRequest::Commits(None),
-        HandOverRequest::AdoptCommits(Vec::new(), Timestamp::ZERO),
-        HandOverRequest::ProvideQueue(target, Usage::DeadLetter),
+        Request::from(request::ListCommits(None)),
+        request::AdoptCommits(Vec::new(), Timestamp::ZERO).into(),
+        request::ProvideQueue(target, Usage::DeadLetter).into(),
     ];
     let topics = [
-        TopicRequest::Watch,
-        TopicRequest::Promise(member()),
-        TopicRequest::Trust(member(), Vec::new()),
-        TopicRequest::Withdraw(member()),
-        TopicRequest::ExpectSubscription,
-        TopicRequest::Unexchanged,
-        TopicRequest::ListRetained,
-        TopicRequest::SendRetained(member(), Vec::new()),
-        TopicRequest::Exchanged(member()),
+        Request::from(request::WatchTopics),
+        request::MakePromise(member()).into(),
+        request::TrustPromise(member(), Vec::new()).into(),
+        request::WithdrawPromise(member()).into(),
+        request::ExpectSubscription.into(),
+        request::Unexchanged.into(),
+        request::ListRetained.into(),
+        request::SendRetained(member(), Vec::new()).into(),
+        request::Exchanged(member()).into(),
     ];
-    let hand_over = hand_over.map(|it| Client::HandOver(Box::new(it)));
-    let topics = topics.map(|it| Client::Topics(Box::new(it)));
     for request in general.into_iter().chain(hand_over).chain(topics) {
-        rig.send(Request::Client(request));
+        rig.send(request);
     }
 }
 
@@ -707,7 +693,7 @@ fn refiling(rig: &mut Rig) {
 }
 
 fn events(rig: &mut Rig) {
-    rig.input(Input::Happened(
+    rig.input(Input::PublishEvent(
         PcfMessage::event(0, 0, ReasonCode::NONE).into(),
     ));
     rig.input(Input::SpaceChanged { puts_allowed: true });

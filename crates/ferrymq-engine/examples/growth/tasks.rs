@@ -7,7 +7,7 @@ use crate::rig::Dimension::{self, Connections, Consumers, Queues, Selectors, Sub
 /// That work is not counted. It must run on a blocking thread or yield between pages, and hold no lock for longer than a page.
 const TASKS: &[(&str, &[&str], &[Dimension])] = &[
     ("amqp/group::announce", &[], &[]),
-    ("amqp/group::draining", &["ClientRequest::HomeUse"], &[]),
+    ("amqp/group::draining", &["Request::HomeUse"], &[]),
     (
         "balancing::run",
         &["Request::OpenQueues"],
@@ -18,7 +18,7 @@ const TASKS: &[(&str, &[&str], &[Dimension])] = &[
     ("connections/reload::run", &[], &[]),
     (
         "dynamic_queues::rename_hidden",
-        &["ClientRequest::RenameHiddenQueues"],
+        &["Request::RenameHiddenQueues"],
         &[],
     ),
     ("engine_thread::submit", &["Input::SpaceChanged"], &[]),
@@ -26,16 +26,16 @@ const TASKS: &[(&str, &[&str], &[Dimension])] = &[
     ("events::run", &[], &[]),
     (
         "homes/upkeep::run",
-        &["Request::OpenQueues", "ClientRequest::HomeUse"],
+        &["Request::OpenQueues", "Request::HomeUse"],
         &[Consumers, Selectors, Subscriptions, Queues, Connections],
     ),
     ("memory/mod::watch", &[], &[]),
     (
         "moving::run",
         &[
-            "ClientRequest::HomeUse",
-            "ClientRequest::FlushPaused",
-            "ClientRequest::SendQueue",
+            "Request::HomeUse",
+            "Request::FlushPaused",
+            "Request::SendQueue",
         ],
         &[Queues],
     ),
@@ -53,23 +53,23 @@ const TASKS: &[(&str, &[&str], &[Dimension])] = &[
     ("replication/roles::repairable_damage", &[], &[]),
     ("replication/roles::wanted_successor", &[], &[]),
     ("security::maintain", &[], &[]),
-    ("statistics::run", &["Input::Happened"], &[]),
+    ("statistics::run", &["Input::PublishEvent"], &[]),
     (
         "subscriptions/arrivals::run",
-        &["TopicRequest::ListEnded", "TopicRequest::ForgetEnded"],
+        &["Request::ListEnded", "Request::ForgetEnded"],
         &[],
     ),
     (
         "subscriptions/merge::run",
-        &["TopicRequest::Strays", "TopicRequest::Unexchanged"],
+        &["Request::StraySubscriptions", "Request::Unexchanged"],
         &[],
     ),
     (
         "subscriptions/promises::renew",
         &[
-            "TopicRequest::Watch",
-            "TopicRequest::Promise",
-            "TopicRequest::Trust",
+            "Request::WatchTopics",
+            "Request::MakePromise",
+            "Request::TrustPromise",
         ],
         &[],
     ),

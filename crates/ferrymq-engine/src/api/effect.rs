@@ -1,22 +1,17 @@
 //! What comes out of the engine.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ferrymq_deadletter::{Alert, DeadLetterAction};
-use ferrymq_objects::{Attributes, LocalQueue, ObjectKind, Queue, QueueManagerAttributes, Usage};
+use ferrymq_objects::{Queue, Usage};
 use ferrymq_types::{
-    AccountEntry, ChannelName, CorrelationId, JobRow, Message, MessageId, ObjectId, ObjectName,
-    Position, Priority, QueueName, ReasonCode, ReceiverRow, SenderRow, Sequence, Timestamp,
-    UnitOfWorkRow, WriteSet,
+    AccountEntry, ChannelName, CorrelationId, Message, MessageId, ObjectId, ObjectName, Position,
+    Priority, QueueName, ReasonCode, ReceiverRow, SenderRow, Sequence, Timestamp, WriteSet,
 };
 
-use super::client::ClientReply;
-use super::dead_letters::DeadLetterReply;
+use super::input::{FetchId, HandleId, RequestId};
 use super::reading::Presentation;
-use super::request::{ConnectionId, FetchId, HandleId, OpenOptions, RequestId};
-use super::statistics::{DeadGroup, RaisedAlert};
-use super::topics::{Subscribed, TopicStatus};
+use super::reply::Reply;
 
 /// What the caller is to do, in order.
 #[derive(Debug)]
@@ -446,109 +441,4 @@ pub struct Ruling {
     pub rule: Option<ObjectName>,
     /// What is done with it next, and when; `None`: it stays for an operator.
     pub next: Option<(Timestamp, &'static str)>,
-}
-
-/// An answer.
-#[derive(Debug, Clone)]
-pub enum Reply {
-    /// It is done.
-    Done,
-    /// The answer to a [`crate::ClientRequest`].
-    Client(ClientReply),
-    /// A handle is closed.
-    Closed {
-        /// [`ReasonCode::NONE`], or 2241 if it left a group incomplete.
-        warning: ReasonCode,
-    },
-    /// A message was put.
-    Put(PutDone),
-    /// A queue is open.
-    Opened(Opened),
-    /// An application has a subscription.
-    Subscribed(Box<Subscribed>),
-    /// So many retained publications were given to a subscription.
-    PublicationsGiven(u32),
-    /// Subscriptions, topics that are open, and retained publications.
-    Topics(Box<TopicStatus>),
-    /// The attributes of a queue.
-    Inquired(Inquired),
-    /// The attributes of the queue manager.
-    InquiredQueueManager(Box<QueueManagerAttributes>),
-    /// A command made the queue, and one is to change it: `ALTER` with these attributes, which were checked.
-    Alter {
-        /// The kind of queue.
-        kind: ObjectKind,
-        /// Its name.
-        name: QueueName,
-        /// The attributes.
-        attributes: Attributes,
-    },
-    /// The definitions of the dynamic queues, by name.
-    DynamicQueues(BTreeMap<QueueName, LocalQueue>),
-    /// Who has what open, and for what: a local queue by its own name, others by the one that was used.
-    OpenQueues(Vec<(ConnectionId, QueueName, OpenOptions)>),
-    /// 2033 of a get or a browse with a selector: none that satisfies it.
-    NothingSelected {
-        /// Messages that were judged.
-        examined: u64,
-    },
-    /// 2080 of a get or a browse: the message is longer than what was asked for, and stays.
-    TooLong {
-        /// The queue, by the name that was used.
-        queue: QueueName,
-        /// Bytes of the data, as it would have been given. `DataLength`.
-        length: u32,
-    },
-    /// A message was got.
-    Got(Got),
-    /// Messages were got: one or more.
-    GotMany(Vec<Got>),
-    /// A message was looked at.
-    Browsed(Browsed),
-    /// How a unit of work ended; `None` is unknown, or still open.
-    UnitOfWork(Option<UnitOfWorkRow>),
-    /// Statistics by queue.
-    Queues(BTreeMap<QueueName, QueueStatistics>),
-    /// Messages removed.
-    Cleared(u64),
-    /// A page of the groups of dead messages; an empty one is the end.
-    DeadGroups(Vec<DeadGroup>),
-    /// A page of an operator's move.
-    MovedPage(MovedPage),
-    /// A redrive job.
-    Job(Box<JobRow>),
-    /// All redrive jobs.
-    Jobs(Vec<JobRow>),
-    /// The alerts that are on.
-    Alerts(Vec<RaisedAlert>),
-    /// The answer to a request of dead-letter administration.
-    DeadLetters(Box<DeadLetterReply>),
-    /// A page of a dump; an empty one is the end.
-    Dump(Vec<DumpItem>),
-    /// A page of the account; an empty one is the end.
-    Account(Vec<Arc<AccountEntry>>),
-    /// What a sending channel needs.
-    Sender(SenderState),
-    /// Messages for a channel.
-    Transmissions {
-        /// The messages, in order; at least one.
-        messages: Vec<Transmission>,
-        /// Whether there are more already.
-        more: bool,
-    },
-    /// So many of the messages that came in through a channel are put: the first ones. The next one, if any, could not be.
-    PutsDone(usize),
-    /// What a receiving channel needs.
-    Receiver(ReceiverState),
-    /// All channel rows.
-    Channels {
-        /// Sending channels.
-        senders: Vec<SenderRow>,
-        /// Receiving channels.
-        receivers: Vec<ReceiverRow>,
-        /// Channels that an operator stopped.
-        stopped: Vec<ChannelName>,
-        /// Channels that run, or ran when the queue manager ended.
-        started: Vec<ChannelName>,
-    },
 }

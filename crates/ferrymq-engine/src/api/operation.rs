@@ -24,7 +24,7 @@ pub struct Operation {
     /// The last sequence number that was given out when the operation, or its preview, began. The first page sets it if it is `None`.
     /// [`crate::Move::last`] can be lower, to shorten a scan.
     pub began_at: Option<Sequence>,
-    /// Set for an operation that [`crate::DeadLetterRequest::Resume`] has given to this connection. Each page sets it to the
+    /// Set for an operation that [`crate::request::ResumeOperation`] has given to this connection. Each page sets it to the
     /// number of the last stored log entry.
     pub log_number: Option<u64>,
     /// For an edit: what it changes.
@@ -38,6 +38,19 @@ pub struct Operation {
     target: Option<String>,
     /// Messages that a dry run would have added to each queue.
     pub reserved: BTreeMap<ObjectId, u64>,
+}
+
+/// What the stored message log says of an operation.
+#[derive(Debug, Clone)]
+pub struct Logged {
+    /// The counts of its entries by target queue, which is empty for a permanent removal.
+    pub targets: BTreeMap<String, u64>,
+    /// Whether any of the messages is on another queue now, from which an undo can take it.
+    pub has_moved: bool,
+    /// The number of the last stored entry of any operation.
+    pub last_entry: u64,
+    /// A position that no message has. Later messages get higher positions, also after a failover.
+    pub last_message: Sequence,
 }
 
 /// What an edit changes. The caller computes it, because the engine does not read bodies.

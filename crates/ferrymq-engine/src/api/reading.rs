@@ -8,7 +8,7 @@ use ferrymq_types::{
 };
 
 use super::effect::Cursor;
-use super::request::HandleId;
+use super::input::HandleId;
 
 /// Which messages a get or a browse wants; `None` matches any. `MQMO_*`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

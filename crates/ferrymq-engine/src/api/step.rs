@@ -2,8 +2,9 @@
 
 use ferrymq_types::{Position, ReasonCode, Timestamp};
 
-use super::effect::{Effect, Event, Failure, Reply};
-use super::request::RequestId;
+use super::effect::{Effect, Event, Failure};
+use super::input::RequestId;
+use super::reply::Reply;
 
 /// One step: when it is, and what comes out.
 #[derive(Debug)]

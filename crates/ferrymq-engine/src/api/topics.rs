@@ -4,7 +4,7 @@ use ferrymq_objects::{Attributes, KeptObject};
 use ferrymq_types::{CorrelationId, Timestamp};
 
 use super::effect::Opened;
-use super::request::{ConnectionId, HandleId};
+use super::input::{ConnectionId, HandleId};
 
 /// What a topic is called: an object, a string, or both, of which the object's topic string comes first. `ObjectName`, `ObjectString`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

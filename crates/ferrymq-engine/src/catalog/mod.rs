@@ -20,7 +20,7 @@ use ferrymq_objects::{
 };
 use ferrymq_types::{FailureRecord, HOPS_MAX, ObjectId, QueueName, ReasonCode};
 
-use crate::api::Failure;
+use crate::api::{Failure, PutAdmission};
 use crate::entry::ROW_BYTES;
 use crate::limits::{Limits, MANAGED_QUEUES_MAX};
 use crate::work::{BTreeMap, BTreeSet, Bookmark, Page, counted};
@@ -49,6 +49,7 @@ pub(crate) struct Catalog {
     quiescing: bool,
     /// Applications may put no new messages.
     draining: bool,
+    admission: PutAdmission,
     /// Dynamic queues, be they served or not.
     dynamic: BTreeMap<ObjectId, Dynamic>,
     dynamic_names: BTreeSet<(QueueName, ObjectId)>,
@@ -89,6 +90,7 @@ impl Catalog {
             retry_room: u64::MAX,
             quiescing: false,
             draining: false,
+            admission: PutAdmission::default(),
             dynamic: BTreeMap::new(),
             dynamic_names: BTreeSet::new(),
             shadowed: BTreeSet::new(),
@@ -175,6 +177,14 @@ impl Catalog {
 
     pub(crate) const fn is_draining(&self) -> bool {
         self.draining
+    }
+
+    pub(crate) const fn admission(&self) -> PutAdmission {
+        self.admission
+    }
+
+    pub(crate) const fn admit_puts(&mut self, admission: PutAdmission) {
+        self.admission = admission;
     }
 
     pub(crate) fn set_limits(&mut self, limits: Limits) {

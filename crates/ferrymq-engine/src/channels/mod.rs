@@ -13,7 +13,7 @@ mod sender;
 
 use ferrymq_types::{Change, ChannelName, Position, QueueManagerId, Standing};
 
-use crate::api::{ConnectionId, Reply, Step};
+use crate::api::{ChannelRecords, ConnectionId, Reply, Step};
 use crate::journal::Journal;
 use crate::routes::Routes;
 use crate::work::{BTreeMap, BTreeSet};
@@ -45,12 +45,12 @@ impl Channels {
             let those = standings.filter(|(_, s)| s.standing == standing);
             those.map(|(channel, _)| channel.clone()).collect()
         };
-        let reply = Reply::Channels {
+        let reply = Reply::Channels(ChannelRecords {
             senders: self.senders.values().map(|s| s.row.clone()).collect(),
             receivers: self.receivers.values().map(|r| r.row.clone()).collect(),
             stopped: all(Standing::Stopped),
             started: all(Standing::Started),
-        };
+        });
         (position, reply)
     }
 

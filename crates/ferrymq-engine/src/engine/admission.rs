@@ -1,22 +1,10 @@
 //! Refuses the puts of applications while the node is short of memory.
 
-use ferrymq_types::{ObjectId, Position, ReasonCode, Sequence};
+use ferrymq_types::{ObjectId, Position, Sequence};
 
 use super::Engine;
-use crate::api::{ConnectionId, FetchId, Put};
+use crate::api::{FetchId, PutAdmission};
 use crate::limits::Limits;
-
-/// The puts of applications that an engine accepts. The others fail with 2071, as do imports.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum PutAdmission {
-    /// All.
-    #[default]
-    All,
-    /// Those in a unit of work that has got a message, so that an application which forwards or replies can drain its queue.
-    AfterGet,
-    /// None.
-    None,
-}
 
 impl Engine {
     /// The age of the first outcome that [`crate::Limits::outcomes_max`] has forced out. Returned once for each period of such load.
@@ -26,7 +14,7 @@ impl Engine {
 
     /// Applies to the following steps. Receiving channels are exempt: their runtime delays them instead.
     pub const fn admit_puts(&mut self, admission: PutAdmission) {
-        self.admission = admission;
+        self.catalog.admit_puts(admission);
     }
 
     /// Sets whether the following steps may store messages. Unlike [`crate::Input::SpaceChanged`] it starts nothing, so a runtime
@@ -94,30 +82,5 @@ impl Engine {
                 .map_or(latest, |it| it.position)
         };
         sequences.iter().map(written).max().unwrap_or(latest)
-    }
-
-    pub(super) fn check_admission(
-        &self,
-        connection: ConnectionId,
-        put: &Put,
-    ) -> Result<(), ReasonCode> {
-        let unit = || self.transactions.get(put.syncpoint?);
-        let is_admitted = match self.admission {
-            PutAdmission::All => true,
-            PutAdmission::AfterGet => unit().is_some_and(|unit| !unit.gets.is_empty()),
-            PutAdmission::None => false,
-        };
-        // A repeated put stores nothing, and must get its first answer.
-        let is_repeated = || put.token.and_then(|id| self.journal.outcome(id)).is_some();
-        let is_channel = || {
-            let mut receivers = self.channels.receivers();
-            receivers.any(|receiver| receiver.bound == Some(connection))
-                || self.channels.is_superseded(connection)
-        };
-        if is_admitted || is_repeated() || is_channel() {
-            Ok(())
-        } else {
-            Err(ReasonCode::STORAGE_NOT_AVAILABLE)
-        }
     }
 }

@@ -1,20 +1,10 @@
 //! The engine owns the components, and dispatches each input to a component or a handler.
 
 mod admission;
-mod dead_letters;
-mod definitions;
-mod delivery;
 mod dispatch;
 mod forwarding;
-mod hand_over;
-mod homes;
-mod keys;
-mod queries;
-mod receiver;
+mod lifecycle;
 mod recovery;
-mod redistribution;
-mod refiling;
-mod request_order;
 mod timers;
 mod unstored;
 
@@ -28,6 +18,7 @@ use ferrymq_types::{
     QueueName, Sequence, Timestamp, WriteSet,
 };
 
+use crate::adoption::Adoption;
 use crate::api::{DeadLetterStatistics, DumpItem, Effect, Input, Step};
 use crate::bodies::Bodies;
 use crate::catalog::{Catalog, ChangedQueues};
@@ -36,24 +27,25 @@ use crate::connections::Connections;
 use crate::dead_letters::DeadLetters;
 use crate::events::Events;
 use crate::forwarding::Forwarding;
+use crate::handlers::definitions::definition_handler;
+use crate::handlers::delivery::delivery_handler;
 use crate::handlers::events::event_handler;
 use crate::handlers::messages::message_handler;
 use crate::handlers::moves::move_handler;
 use crate::handlers::put::Names;
+use crate::handlers::queries::query_handler;
 use crate::handlers::queue_admin::queue_admin_handler;
 use crate::handlers::subscriptions::subscription_handler;
 use crate::jobs::Jobs;
 use crate::journal::Journal;
+use crate::queries::Queries;
 use crate::queues::{QueueState, Queues};
 use crate::redistribution::Redistribution;
 use crate::requests::Requests;
 use crate::routes::Routes;
 use crate::topics::Topics;
 use crate::transactions::Transactions;
-use definitions::Adoption;
-use queries::Queries;
 
-pub use admission::PutAdmission;
 pub use recovery::EngineBuilder;
 pub use unstored::UnstoredFailure;
 
@@ -79,7 +71,6 @@ pub struct Engine {
     forwarding: Forwarding,
     queries: Queries,
     adoption: Adoption,
-    admission: PutAdmission,
     put_names: Names,
 }
 
@@ -103,7 +94,6 @@ impl Engine {
             forwarding: Forwarding::default(),
             queries: Queries::default(),
             adoption: Adoption::default(),
-            admission: PutAdmission::default(),
             put_names: Names::default(),
         }
     }
@@ -134,22 +124,22 @@ impl Engine {
             } => {
                 self.connections.connect(connection, application);
             }
-            Input::Happened(event) => {
+            Input::PublishEvent(event) => {
                 let queue = match event.command {
                     PCF_COMMAND_CHANNEL_STATISTICS => STATISTICS_QUEUE,
                     PCF_COMMAND_CHANNEL_EVENT => CHANNEL_EVENT_QUEUE,
                     _ => QUEUE_MANAGER_EVENT_QUEUE,
                 };
                 event_handler!(self).put_event(&mut step, queue, &event, Position::ZERO);
-                self.follow(&mut step);
+                delivery_handler!(self).follow(&mut step);
             }
             Input::Stopping => {
                 message_handler!(self).discard_non_persistent_dead(&mut step);
                 self.stop(&mut step);
             }
             Input::Cancelled { id } => {
-                self.cancel_queries(|query, _| query == id);
-                self.cancel(id);
+                query_handler!(self).cancel_queries(|query, _| query == id);
+                delivery_handler!(self).cancel(id);
             }
             Input::Shown {
                 connection,
@@ -157,16 +147,18 @@ impl Engine {
                 messages,
             } => self.transactions.shown_in(connection, unit, messages),
             Input::Disconnected { connection } => self.disconnect(&mut step, connection),
-            Input::Fetched { fetch, result } => self.fetched(&mut step, fetch, result),
+            Input::Fetched { fetch, result } => {
+                delivery_handler!(self).fetched(&mut step, fetch, result)
+            }
             Input::RowsRead { fetch, rows } => {
-                self.rows_read(&mut step, fetch, rows);
+                delivery_handler!(self).rows_read(&mut step, fetch, rows);
             }
             Input::ReadAhead { queue, messages } => {
                 self.queues
                     .was_read_ahead(&mut self.bodies, queue, messages)
             }
             Input::Spilled { sequences, result } => self.bodies.spilled(&step, sequences, result),
-            Input::DefinitionsChanged(qmgr) => self.definitions_changed(&mut step, qmgr),
+            Input::DefinitionsChanged(qmgr) => self.adopt(&mut step, Some(&qmgr)),
             Input::Ticked => self.tick(&mut step),
             Input::Quiesced => self.quiesce(&mut step),
             Input::SpaceChanged { puts_allowed } => {
@@ -174,7 +166,11 @@ impl Engine {
                 // A transmission queue may have found no room.
                 queue_admin_handler!(self).adopt_clusters(&mut step);
                 subscription_handler!(self).provide_queues(&mut step);
-                self.adopt_uniform_cluster(now, &ChangedQueues::default(), false);
+                definition_handler!(self).adopt_uniform_cluster(
+                    now,
+                    &ChangedQueues::default(),
+                    false,
+                );
             }
             Input::ChannelChanged { channel, health } => {
                 move_handler!(self).channel_changed(&mut step, channel, health);
@@ -184,11 +180,11 @@ impl Engine {
         if self.queues.has_retiring() {
             queue_admin_handler!(self).retire(&mut step);
         }
-        self.serve(&mut step);
+        delivery_handler!(self).serve(&mut step);
         if self.queues.has_refiled() {
-            self.follow_refiling(&mut step);
+            delivery_handler!(self).follow_refiling(&mut step);
         }
-        self.redistribute(&mut step);
+        delivery_handler!(self).redistribute(&mut step);
         self.forward(&mut step);
         move_handler!(self).log_dead_arrivals(&mut step);
         self.bodies.spill_over(&mut step);

@@ -13,6 +13,8 @@ use super::Engine;
 use crate::api::{Effect, State, Step};
 use crate::catalog::ChangedQueues;
 use crate::entry::{IdAliases, entry_of, length_of};
+use crate::handlers::definitions::definition_handler;
+use crate::handlers::delivery::delivery_handler;
 use crate::handlers::events::event_handler;
 use crate::handlers::moves::move_handler;
 use crate::handlers::provisioning::provisioning_handler;
@@ -286,11 +288,11 @@ impl EngineBuilder {
             ids: engine.queues.iter().map(|q| q.id()).collect(),
             ..ChangedQueues::default()
         };
-        engine.adopt_uniform_cluster(self.now, &all, true);
+        definition_handler!(engine).adopt_uniform_cluster(self.now, &all, true);
         event_handler!(engine).report_started(&mut step);
         // What failed for the last time when the queue manager ended leaves now, not when somebody comes upon it.
         move_handler!(engine).retry_poison(&mut step);
-        engine.follow(&mut step);
+        delivery_handler!(engine).follow(&mut step);
         engine.queues.discard_woken();
         let queues: Vec<ObjectId> = engine.queues.iter().map(|q| q.id()).collect();
         for queue in queues {

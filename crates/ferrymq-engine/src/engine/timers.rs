@@ -3,15 +3,15 @@
 use ferrymq_types::{Sequence, Timestamp};
 
 use super::Engine;
-use crate::api::{RequestId, Step};
+use crate::api::Step;
 use crate::handlers::availability::availability_handler;
 use crate::handlers::backout::backout_handler;
+use crate::handlers::delivery::delivery_handler;
 use crate::handlers::moves::move_handler;
+use crate::handlers::queries::query_handler;
 use crate::handlers::queue_admin::queue_admin_handler;
 use crate::handlers::redrive::redrive_handler;
 use crate::handlers::subscriptions::subscription_handler;
-use crate::handlers::transmit::transmit_handler;
-use crate::requests::Pending;
 
 impl Engine {
     /// When [`crate::Input::Ticked`] is wanted next; `None` is never, until another step.
@@ -63,8 +63,10 @@ impl Engine {
 
     pub(super) fn tick(&mut self, step: &mut Step<'_>) {
         // First, because the facts of a step name messages by their places.
-        self.continue_refiling(step);
-        self.continue_adoption(step);
+        delivery_handler!(self).continue_refiling(step);
+        if self.is_adopting_definitions() {
+            self.adopt(step, None);
+        }
         queue_admin_handler!(self).continue_purges(step);
         move_handler!(self).scan_expiry(step);
         availability_handler!(self).redeliver(step);
@@ -86,32 +88,13 @@ impl Engine {
         subscription_handler!(self).expire_subscriptions(step);
         self.queues.lapse_marks(step.now);
         self.queues.start_overdue_channels(&self.catalog, step);
-        self.tick_keys(step);
-        self.go_on_walking(step);
-        self.continue_queries(step);
+        delivery_handler!(self).tick_keys(step);
+        delivery_handler!(self).go_on_walking(step);
+        query_handler!(self).continue_queries(step);
         move_handler!(self).reroute(step);
-        self.end_waits(step);
+        delivery_handler!(self).end_waits(step);
         self.journal.forget_outcomes(step);
         self.bodies.retry_spill(step);
-    }
-
-    /// Ends the waits that are over: each looks once more, and is answered 2033.
-    fn end_waits(&mut self, step: &mut Step<'_>) {
-        let over: Vec<RequestId> = self.requests.overdue(step.now);
-        for id in over {
-            match self.requests.resume(&mut self.queues, id) {
-                Some(Pending::Get(p)) => self.run_get(step, id, p),
-                Some(Pending::Browse(p)) => self.run_browse(step, id, p),
-                Some(Pending::SenderGet(p)) => transmit_handler!(self).run_sender_get(step, id, p),
-                // These do not wait for a time.
-                Some(
-                    other @ (Pending::DeadLetter(_) | Pending::Move(_) | Pending::Retained(_)),
-                ) => {
-                    self.requests.wait(id, other);
-                }
-                None => {}
-            }
-        }
     }
 
     /// The clock has stepped by `millis` to `now`. Moves message expiry, redelivery delays and waits by as much, and keeps outcomes

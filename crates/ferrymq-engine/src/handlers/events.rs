@@ -314,8 +314,8 @@ pub(crate) fn named_call(
     if off {
         return None;
     }
-    let (name, handle) = if let Request::Open { name, .. } = request {
-        (Some(name.clone()), None)
+    let (name, handle) = if let Request::Open(open) = request {
+        (Some(open.name.clone()), None)
     } else if let Request::Put(put) = request {
         match &put.object {
             Object::Named(name) => (Some(name.clone()), None),

@@ -15,7 +15,7 @@ use crate::entry::{Entry, row_of};
 use crate::events::Events;
 use crate::forwarding::{Forwarding, Place, Progress, way_to};
 use crate::handlers::moves::move_handler;
-use crate::handlers::planning::{Plan, planning_handler};
+use crate::handlers::relocation::{Plan, relocation_handler};
 use crate::jobs::Jobs;
 use crate::journal::Journal;
 use crate::limits::SELECTION_ROWS_MAX;
@@ -115,7 +115,7 @@ impl ForwardHandler<'_> {
             };
             let place = (self.queues.get(id)?, sequence);
             transit::pack(&mut row.descriptor, place, &entry);
-            planning_handler!(self).plan_forward(
+            relocation_handler!(self).plan_forward(
                 step,
                 (id, sequence),
                 &row,

@@ -9,8 +9,7 @@ use ferrymq_types::{
 
 use super::handler;
 use crate::api::{
-    ClientReply, ConnectionId, Failure, Get, Got, Reply, RequestId, Source, State, Step,
-    envelope_bytes,
+    ConnectionId, Failure, Get, Got, Reply, RequestId, Source, State, Step, envelope_bytes,
 };
 use crate::bodies::Bodies;
 use crate::catalog::Catalog;
@@ -245,11 +244,7 @@ impl GetHandler<'_> {
         let drains = p.get.wait_until.is_none() && p.taken.is_empty();
         let awaits_settlement = q.awaits_settlement(sequence, p.holder, drains);
         if awaits_settlement && p.taken.is_empty() && q.is_quiet(p.holder) {
-            step.reply(
-                id,
-                Position::ZERO,
-                Ok(Reply::Client(ClientReply::AwaitsSettlement)),
-            );
+            step.reply(id, Position::ZERO, Ok(Reply::AwaitsSettlement));
             return None;
         }
         if awaits_settlement

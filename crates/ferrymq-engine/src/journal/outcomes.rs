@@ -263,14 +263,16 @@ impl Journal {
         self.outcomes.horizon = self.outcomes.horizon.min(now);
     }
 
+    /// An outcome, and the write set that has it.
+    pub(crate) fn stored_outcome(&self, id: UnitOfWorkId) -> Option<(Position, UnitOfWorkRow)> {
+        self.outcomes
+            .get(id)
+            .map(|it| (it.position, it.row.clone()))
+    }
+
     pub(crate) fn get_unit_of_work(&self, id: UnitOfWorkId) -> (Position, Reply) {
-        match self.outcomes.get(id) {
-            Some(outcome) => (
-                outcome.position,
-                Reply::UnitOfWork(Some(outcome.row.clone())),
-            ),
-            None => (Position::ZERO, Reply::UnitOfWork(None)),
-        }
+        let (after, row) = self.stored_outcome(id).unzip();
+        (after.unwrap_or(Position::ZERO), Reply::UnitOfWork(row))
     }
 
     pub(crate) fn outcome(&self, id: UnitOfWorkId) -> Option<&Outcome> {

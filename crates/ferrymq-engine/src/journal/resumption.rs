@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use ferrymq_types::Position;
 
 use super::{Journal, PUBLISHED};
-use crate::api::{ConnectionId, DeadLetterReply, Operation, Step, increment};
+use crate::api::{ConnectionId, Logged, Operation, Reply, Step, increment};
 
 impl Journal {
     /// Gives an operation to a connection, and counts what earlier attempts have logged after the entry `after`.
@@ -18,7 +18,7 @@ impl Journal {
         connection: ConnectionId,
         operation: u64,
         after: Option<u64>,
-    ) -> (Position, DeadLetterReply) {
+    ) -> (Position, Reply) {
         self.operations.insert(operation, connection);
         let (mut targets, mut has_moved) = (BTreeMap::new(), false);
         for entry in self.account.stored_of(operation, after.unwrap_or(u64::MAX)) {
@@ -29,12 +29,12 @@ impl Journal {
             increment(&mut targets, entry.to.clone().unwrap_or_default());
         }
         let (last_entry, logged_at) = self.last_stored_entry();
-        let reply = DeadLetterReply::Logged {
+        let reply = Reply::Logged(Logged {
             targets,
             has_moved,
             last_entry,
             last_message: self.next_sequence(),
-        };
+        });
         (logged_at.max(self.reserve_sequences(step)), reply)
     }
 

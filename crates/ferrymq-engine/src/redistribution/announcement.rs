@@ -8,9 +8,7 @@ use ferrymq_types::{ClusterName, ObjectId, Position, QueueName, ReasonCode, Time
 use super::backlogs::filled;
 use super::remaining::awaits_reply;
 use super::{Redistribution, attracts, serves_waiting, takes_part};
-use crate::api::{
-    Backlogs, ClientReply, ConsumerFilter, Offer, Presence, Readiness, Reply, RequestId, Step,
-};
+use crate::api::{Backlogs, ConsumerFilter, Offer, Presence, Readiness, Reply, RequestId, Step};
 use crate::catalog::Catalog;
 use crate::limits::{
     DRAINING_QUEUES_MAX, FULL_QUEUES_MAX, MOVE_HEADROOM, MOVE_STALL, PRESENCE_FILTER_BYTES_MAX,
@@ -195,7 +193,7 @@ impl Announcement {
     }
 
     fn answer(&self, step: &mut Step<'_>, id: RequestId) {
-        let reply = Reply::Client(ClientReply::Presence(self.current.clone()));
+        let reply = Reply::Presence(self.current.clone());
         step.reply(id, Position::ZERO, Ok(reply));
     }
 }

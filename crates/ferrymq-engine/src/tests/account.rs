@@ -5,10 +5,10 @@ use std::time::Duration;
 use ferrymq_types::{Position, Timestamp};
 
 use super::harness::{C1, C2, World, definitions, put, put_np, queue_name, unit};
-use crate::{Limits, Reply, Request};
+use crate::{Limits, Reply, request};
 
 fn page(w: &mut World, after: u64, since: Timestamp, limit: u32) -> (Position, Vec<u64>) {
-    let request = Request::Account {
+    let request = request::Account {
         after,
         since,
         limit,
@@ -22,7 +22,7 @@ fn page(w: &mut World, after: u64, since: Timestamp, limit: u32) -> (Position, V
 }
 
 fn clear(w: &mut World) {
-    let request = Request::Clear {
+    let request = request::Clear {
         queue: queue_name("A"),
         who: "operator".into(),
     };
@@ -71,7 +71,7 @@ fn the_oldest_entries_go_beyond_the_limit() {
 fn entries_of_a_unit_of_work_come_with_its_commit() {
     let mut w = World::new();
     w.begin(C1, unit(1));
-    let discard = |syncpoint| Request::ReceiverDiscard {
+    let discard = |syncpoint| request::ReceiverDiscard {
         channel: super::harness::channel_name("C"),
         message_id: super::harness::message_id(1),
         queue: queue_name("A"),

@@ -7,13 +7,15 @@ use ferrymq_types::{AccountReason, ObjectId, ReasonCode, Sequence};
 use super::harness::{
     C1, C2, SAME_HASH, World, definitions, get, local, put, put_np, queue_name, unit,
 };
-use crate::{Closing, DumpItem, Get, Put, QueueStatistics, Reply, Request};
+use crate::{
+    ChannelRecords, Closing, DumpItem, Get, Put, QueueStatistics, Reply, Request, request,
+};
 
 fn statistics(w: &mut World, queue: &str) -> QueueStatistics {
     match w
         .answer(
             C2,
-            Request::QueueStatistics {
+            request::QueueStatistics {
                 beginning: String::new(),
             },
         )
@@ -25,18 +27,20 @@ fn statistics(w: &mut World, queue: &str) -> QueueStatistics {
 }
 
 fn clear(queue: &str) -> Request {
-    Request::Clear {
+    request::Clear {
         queue: queue_name(queue),
         who: "operator".into(),
     }
+    .into()
 }
 
 fn close(queue: &str, purge: bool) -> Request {
-    Request::CloseQueue {
+    request::CloseQueue {
         queue: queue_name(queue),
         closing: Closing::Deletion { purge },
         who: "operator".into(),
     }
+    .into()
 }
 
 #[test]
@@ -63,13 +67,13 @@ fn statistics_count_what_is_there_and_who_uses_it() {
         wait_until: w.until(Duration::from_secs(1)),
         ..get("FIFO")
     };
-    w.ask(C1, Request::Get(wait));
+    w.ask(C1, wait);
     let s = statistics(&mut w, "A");
     assert_eq!((s.depth, s.uncommitted, s.oldest), (3, 2, Some(w.now)));
     assert_eq!(statistics(&mut w, "FIFO").input_handles, 1);
     let (after, _) = w.answer(
         C2,
-        Request::QueueStatistics {
+        request::QueueStatistics {
             beginning: String::new(),
         },
     );
@@ -112,7 +116,7 @@ fn u15_a_closed_queue_takes_and_gives_nothing_also_after_a_crash() {
         w.crash();
     }
     assert_eq!(w.rows.account.len(), 1);
-    let reopen = Request::ReopenQueue {
+    let reopen = request::ReopenQueue {
         queue: queue_name("A"),
     };
     let after = w.done(C2, reopen);
@@ -127,7 +131,7 @@ fn u15_a_queue_in_use_is_not_closed() {
         wait_until: w.until(Duration::from_secs(1)),
         ..get("A")
     };
-    let waiting = w.ask(C1, Request::Get(wait));
+    let waiting = w.ask(C1, wait);
     assert_eq!(w.refusal(C2, close("A", true)), ReasonCode::OBJECT_IN_USE);
     w.input(crate::Input::Cancelled { id: waiting });
     w.begin(C1, unit(1));
@@ -153,7 +157,7 @@ fn a_dump_comes_in_pages_and_changes_nothing() {
     let mut all: Vec<DumpItem> = Vec::new();
     loop {
         let after: Option<(ObjectId, Sequence)> = all.last().map(|i| (i.queue.0, i.sequence));
-        let page = Request::Dump { after, limit: 3 };
+        let page = request::Dump { after, limit: 3 };
         match w.answer(C2, page).1 {
             Ok(Reply::Dump(items)) if items.is_empty() => break,
             Ok(Reply::Dump(items)) => all.extend(items),
@@ -172,15 +176,15 @@ fn a_dump_comes_in_pages_and_changes_nothing() {
 #[test]
 fn channels_stay_stopped_over_a_restart() {
     let mut w = World::new();
-    let set = |stopped| Request::SetChannelStopped {
+    let set = |stopped| request::SetChannelStopped {
         channel: super::harness::channel_name("C"),
         stopped,
     };
     let position = w.done(C1, set(true));
     assert_eq!(w.done(C1, set(true)), position);
     w.crash();
-    let stopped = |w: &mut World| match w.answer(C1, Request::ChannelRows).1 {
-        Ok(Reply::Channels { stopped, .. }) => stopped.len(),
+    let stopped = |w: &mut World| match w.answer(C1, request::ChannelRows).1 {
+        Ok(Reply::Channels(ChannelRecords { stopped, .. })) => stopped.len(),
         other => panic!("{other:?}"),
     };
     assert_eq!(stopped(&mut w), 1);
@@ -196,16 +200,16 @@ fn a_channel_that_ran_is_known_after_a_restart_unless_it_ended_or_was_stopped() 
     let channel = super::harness::channel_name("QM1.TO.QM2");
     let started = |w: &mut World| {
         w.crash();
-        match w.answer(C1, Request::ChannelRows).1 {
-            Ok(Reply::Channels { started, .. }) => started.len(),
+        match w.answer(C1, request::ChannelRows).1 {
+            Ok(Reply::Channels(ChannelRecords { started, .. })) => started.len(),
             other => panic!("{other:?}"),
         }
     };
-    let set = |started| Request::SetChannelStarted {
+    let set = |started| request::SetChannelStarted {
         channel: channel.clone(),
         started,
     };
-    let stop = |stopped| Request::SetChannelStopped {
+    let stop = |stopped| request::SetChannelStopped {
         channel: channel.clone(),
         stopped,
     };
@@ -256,7 +260,7 @@ fn statistics_are_found_by_prefix_and_in_pages() {
         adapted.mq_name(),
     ] {
         let beginning = text.to_owned();
-        let Ok(Reply::Queues(found)) = w.query(Request::QueueStatistics { beginning }) else {
+        let Ok(Reply::Queues(found)) = w.query(request::QueueStatistics { beginning }) else {
             panic!("{text}");
         };
         let wanted = all
@@ -266,7 +270,7 @@ fn statistics_are_found_by_prefix_and_in_pages() {
     }
     w.is_checked = false;
     for beginning in (0..2 * crate::work::Page::ENTRIES).map(|n| format!("N{n}.")) {
-        let found = w.answer(C1, Request::QueueStatistics { beginning }).1;
+        let found = w.answer(C1, request::QueueStatistics { beginning }).1;
         assert!(matches!(found, Ok(Reply::Queues(it)) if it.len() == 1));
     }
 }

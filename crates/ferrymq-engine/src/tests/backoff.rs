@@ -10,7 +10,7 @@ use super::redistribution::{arrive, bench, by_encoding, offer, open, pass, prese
 use super::sender::MCA;
 use super::uniform_flow::{PREFETCH, announce};
 use crate::limits::{BACKOFF_DELAY, INQUIRY_WAIT, MOVE_REST, POLLING_PERIOD, PRESENCE_INTERVAL};
-use crate::{ConsumerFilter, Get, Input, Many, MatchIds, Readiness, Request};
+use crate::{ConsumerFilter, Get, Input, Many, MatchIds, Readiness};
 
 const MOMENT: Duration = PRESENCE_INTERVAL.saturating_mul(2);
 const PAUSE: Duration = POLLING_PERIOD.saturating_mul(2);
@@ -30,7 +30,7 @@ fn wait(bench: &mut Bench, duration: Duration) {
         wait_until: bench.w.until(10 * INQUIRY_WAIT),
         ..open(bench)
     };
-    bench.w.ask(C2, Request::Get(waiting));
+    bench.w.ask(C2, waiting);
     pass(bench, duration);
 }
 
@@ -163,7 +163,7 @@ fn regression_a_message_under_syncpoint_counts_only_if_it_is_consumed() {
             syncpoint: Some(unit(100)),
             ..open(&mut bench)
         };
-        bench.w.ask(C2, Request::Get(prefetch));
+        bench.w.ask(C2, prefetch);
         pass(&mut bench, PRESENCE_INTERVAL);
         arrive(&mut bench, put("U", "prefetched"));
         if is_consumed {
@@ -241,7 +241,7 @@ fn delay_of_failing_worker(many: Option<Many>, is_shown: bool) -> usize {
             many,
             ..open(&mut bench)
         };
-        bench.w.ask(C2, Request::Get(waiting));
+        bench.w.ask(C2, waiting);
         let delay = seconds_of_delay(&mut bench);
         arrive(&mut bench, put("U", "poison"));
         if is_shown {
@@ -296,10 +296,10 @@ fn regression_the_selectors_of_consumers_that_have_left_do_not_slow_arrivals() {
             let selector = Some(std::sync::Arc::new(text.parse().unwrap()));
             bench.w.ask(
                 C2,
-                Request::Get(Get {
+                Get {
                     selector,
                     ..get("U")
-                }),
+                },
             );
         }
         pass(&mut bench, PAUSE);
@@ -328,11 +328,11 @@ fn a_message_for_another_selector_wastes_no_visit() {
     for (encoding, attracts) in [(1, false), (2, true)] {
         let (mut bench, mut selecting, mut late) = (bench(), get("U"), put("U", "late"));
         (selecting.selector, late.descriptor.encoding) = (Some(by_encoding(1)), encoding);
-        bench.w.ask(C2, Request::Get(selecting.clone()));
+        bench.w.ask(C2, selecting.clone());
         pass(&mut bench, PAUSE);
         arrive(&mut bench, late);
         lose_message(&mut bench);
-        bench.w.ask(C2, Request::Get(selecting));
+        bench.w.ask(C2, selecting);
         pass(&mut bench, MOMENT);
         let filter = ConsumerFilter::new(MatchIds::default(), Some(by_encoding(1)));
         assert_eq!(announces(&mut bench, &filter), attracts);
@@ -345,7 +345,7 @@ fn regression_an_inquiry_is_delayed_only_after_an_abandoned_one() {
     for is_answered in [false, true] {
         let mut bench = bench();
         backlog(&mut bench, "QM3", "U", None);
-        bench.w.ask(C2, Request::Get(get("U")));
+        bench.w.ask(C2, get("U"));
         pass(&mut bench, MOMENT);
         let answer = inquiry(&mut bench).filter(|_| is_answered);
         backlog(&mut bench, "QM3", "U", answer);
@@ -354,7 +354,7 @@ fn regression_an_inquiry_is_delayed_only_after_an_abandoned_one() {
         arrive(&mut bench, put("U", "late"));
         lose_message(&mut bench);
 
-        bench.w.ask(C2, Request::Get(get("U")));
+        bench.w.ask(C2, get("U"));
         pass(&mut bench, MOMENT);
         assert_eq!(inquiry(&mut bench).is_some(), is_answered);
         pass(&mut bench, BACKOFF_DELAY);

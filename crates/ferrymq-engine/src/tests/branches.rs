@@ -8,8 +8,8 @@ use ferrymq_types::{ReasonCode, UnitOfWorkOutcome};
 use super::harness::{C1, C2, World, definitions, put, put_np, queue_name, unit};
 use super::triggers::under;
 use crate::{
-    BranchEnd, BranchId, BranchStatus, ClientReply, ClientRequest, Closing, Input, Limits, Reply,
-    Request, Xid,
+    BranchEnd, BranchId, BranchStatus, Closing, FailedCalls, Input, Limits, Reply, Request, Xid,
+    request,
 };
 
 const HOUR: Duration = Duration::from_secs(3600);
@@ -19,12 +19,12 @@ fn branch(user: &str, number: u8) -> Box<BranchId> {
 }
 
 fn prepare_as(number: u8, branch: Box<BranchId>) -> Request {
-    Request::Client(ClientRequest::Prepare {
+    request::Prepare {
         id: unit(number),
-        failures_seen: 0,
-        failures_outside: 0,
+        failures: FailedCalls::default(),
         branch,
-    })
+    }
+    .into()
 }
 
 pub(super) fn prepare(number: u8) -> Request {
@@ -32,13 +32,13 @@ pub(super) fn prepare(number: u8) -> Request {
 }
 
 pub(super) fn end(number: u8, end: BranchEnd) -> Request {
-    Request::Client(ClientRequest::EndBranch(branch("app", number), end))
+    request::EndBranch(branch("app", number), end).into()
 }
 
 fn listed(w: &mut World) -> Vec<BranchStatus> {
-    let all = ClientRequest::Branches(Box::new(BranchId::before_all_of("")));
-    match w.answer(C2, Request::Client(all)).1 {
-        Ok(Reply::Client(ClientReply::Branches(all))) => all,
+    let all = request::Branches(Box::new(BranchId::before_all_of("")));
+    match w.answer(C2, all).1 {
+        Ok(Reply::Branches(all)) => all,
         other => panic!("{other:?}"),
     }
 }
@@ -70,15 +70,16 @@ fn refuses_purges(w: &mut World) {
     for queue in ["A", "B"].map(queue_name) {
         let (closing, who) = (Closing::Deletion { purge: true }, String::new);
         for request in [
-            Request::Clear {
+            Request::from(request::Clear {
                 queue: queue.clone(),
                 who: who(),
-            },
-            Request::CloseQueue {
+            }),
+            request::CloseQueue {
                 queue,
                 closing,
                 who: who(),
-            },
+            }
+            .into(),
         ] {
             assert_eq!(w.refusal(C2, request), ReasonCode::OBJECT_IN_USE);
         }
@@ -177,9 +178,8 @@ fn a_wrong_xid_changes_no_other_branch() {
         BranchEnd::BackOut(None),
         BranchEnd::Forget,
     ] {
-        let of_other_user =
-            Request::Client(ClientRequest::EndBranch(branch("other", 1), how.clone()));
-        for request in [end(2, how), of_other_user] {
+        let of_other_user = request::EndBranch(branch("other", 1), how.clone());
+        for request in [end(2, how), of_other_user.into()] {
             assert_eq!(w.refusal(C2, request), ReasonCode::XID_UNKNOWN);
         }
     }

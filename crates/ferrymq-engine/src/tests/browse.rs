@@ -14,7 +14,7 @@ fn from(after: Option<Cursor>) -> BrowseStep {
 }
 
 fn step(w: &mut World, after: Option<Cursor>) -> Result<(String, Cursor), ReasonCode> {
-    match w.answer(C2, Request::Browse(Browse::of(from(after)))).1 {
+    match w.answer(C2, Browse::of(from(after))).1 {
         Ok(Reply::Browsed(b)) => Ok((
             String::from_utf8(b.message.body.to_vec()).unwrap(),
             b.cursor,
@@ -73,7 +73,7 @@ fn a_browse_whose_message_is_taken_while_it_is_read_shows_the_next() {
     w.reads = false;
     let browse = Request::Browse(Browse::of(from(None)));
     let browsing = w.ask(C2, browse);
-    let getting = w.ask(C1, Request::Get(get("A")));
+    let getting = w.ask(C1, get("A"));
     // The get's read comes in first; then the browse's finds nothing.
     w.fetches.rotate_left(1);
     w.read();
@@ -102,14 +102,14 @@ fn a_browse_by_id_goes_on_behind_its_cursor_too() {
     let mut after = None;
     while let (_, Ok(Reply::Browsed(b))) = w.answer(
         C2,
-        Request::Browse(Browse {
+        Browse {
             matching: MatchIds {
                 message_id: None,
                 correlation_id: Some(correlation(7)),
                 ..MatchIds::default()
             },
             ..Browse::of(from(after))
-        }),
+        },
     ) {
         after = Some(b.cursor);
         found.push(b.message.body.clone());

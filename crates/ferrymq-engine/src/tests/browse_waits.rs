@@ -14,7 +14,7 @@ use super::harness::{C1, C2, World, correlation, get, put, queue_name, unit};
 use super::triggers::{fired, monitored};
 use crate::{
     Browse, BrowseStep, Get, HandleId, InputUse, MatchIds, OpenOptions, Put, Reply, Request,
-    RequestId, Source,
+    RequestId, Source, request,
 };
 
 const FOREVER: Duration = Duration::from_secs(3600);
@@ -50,13 +50,13 @@ fn every_browse_that_waits_sees_a_message_before_a_get_takes_it() {
     let mut w = World::new();
     let getting = w.ask(
         C1,
-        Request::Get(Get {
+        Get {
             wait_until: w.until(FOREVER),
             ..get("A")
-        }),
+        },
     );
     let browse = first(&w, "A");
-    let browsing = [C1, C2].map(|c| w.ask(c, Request::Browse(browse.clone())));
+    let browsing = [C1, C2].map(|c| w.ask(c, browse.clone()));
     w.put(put("A", "x"));
     for id in browsing {
         assert_eq!(shown(&w, id).as_deref(), Some("x"));
@@ -73,9 +73,9 @@ fn a_browse_that_waits_sees_what_comes_behind_its_cursor_and_nothing_else() {
         w.put(put("A", "1"));
         let handle = opened(&mut w, C1, "A", ALL);
         let next = waiting(&w, BrowseStep::Next(handle));
-        let one = w.ask(C1, Request::Browse(next.clone()));
+        let one = w.ask(C1, next.clone());
         assert_eq!(shown(&w, one).as_deref(), Some("1"));
-        let two = w.ask(C1, Request::Browse(next));
+        let two = w.ask(C1, next);
         w.put(urgent("in front"));
         assert_eq!(shown(&w, two), None);
         w.put(put("A", "2"));
@@ -95,17 +95,17 @@ fn a_browse_that_waits_for_ids_or_by_a_selector_sees_what_it_wants() {
         let selector = Selector::parse("Root.MQMD.Priority = 3").unwrap();
         let by_id = w.ask(
             C1,
-            Request::Browse(Browse {
+            Browse {
                 matching,
                 ..first(&w, "A")
-            }),
+            },
         );
         let selected = w.ask(
             C1,
-            Request::Browse(Browse {
+            Browse {
                 selector: Some(Arc::new(selector)),
                 ..first(&w, "A")
-            }),
+            },
         );
         w.put(put("A", "1"));
         assert_eq!((shown(&w, by_id), shown(&w, selected)), (None, None));
@@ -127,11 +127,11 @@ fn a_browse_that_waits_is_in_nobodys_way() {
     let mut w = monitored(TriggerType::First);
     w.alter_local("T", |q| q.share = false);
     let browse = first(&w, "T");
-    w.ask(C2, Request::Browse(browse));
+    w.ask(C2, browse);
     match w
         .answer(
             C1,
-            Request::QueueStatistics {
+            request::QueueStatistics {
                 beginning: String::new(),
             },
         )
@@ -146,7 +146,7 @@ fn a_browse_that_waits_is_in_nobodys_way() {
         step: BrowseStep::After(queue_name("T"), w.browse("T")[0].cursor),
         ..first(&w, "T")
     };
-    w.ask(C2, Request::Browse(browse));
+    w.ask(C2, browse);
     let exclusive = OpenOptions {
         input: Some(InputUse::Exclusive),
         ..OpenOptions::default()
@@ -162,11 +162,11 @@ fn a_browse_that_waits_keeps_its_place_when_the_order_changes() {
     let handle = opened(&mut w, C1, "A", ALL);
     for expected in ["high", "low"] {
         let next = waiting(&w, BrowseStep::Next(handle));
-        let id = w.ask(C1, Request::Browse(next));
+        let id = w.ask(C1, next);
         assert_eq!(shown(&w, id).as_deref(), Some(expected));
     }
     let next = waiting(&w, BrowseStep::Next(handle));
-    let id = w.ask(C1, Request::Browse(next));
+    let id = w.ask(C1, next);
     assert_eq!(shown(&w, id), None);
     // First in first out, `high` is behind `low`, where the cursor is.
     w.alter_local("A", |q| q.delivery_sequence = DeliverySequence::Fifo);
@@ -182,14 +182,14 @@ fn a_browse_that_waits_and_locks_has_the_message_for_itself() {
         ..waiting(w, BrowseStep::Next(handle))
     };
     let browse = lock(&w, handles[0]);
-    let one = w.ask(C1, Request::Browse(browse));
+    let one = w.ask(C1, browse);
     let browse = lock(&w, handles[1]);
-    let other = w.ask(C2, Request::Browse(browse));
+    let other = w.ask(C2, browse);
     w.put(put("A", "x"));
     assert_eq!(shown(&w, one).as_deref(), Some("x"));
     assert_eq!(shown(&w, other), None);
     assert!(w.is_empty("A"));
-    w.done(C1, Request::Unlock { handle: handles[0] });
+    w.done(C1, request::Unlock { handle: handles[0] });
     assert_eq!(shown(&w, other).as_deref(), Some("x"));
 }
 
@@ -202,7 +202,7 @@ fn locked(w: &mut World) -> HandleId {
         lock: true,
         ..Browse::of(BrowseStep::Next(handle))
     };
-    let id = w.ask(C1, Request::Browse(lock));
+    let id = w.ask(C1, lock);
     assert_eq!(shown(w, id).as_deref(), Some("a"));
     handle
 }
@@ -264,7 +264,7 @@ fn a_call_that_fails_leaves_what_its_handle_has_locked() {
             let handle = locked(&mut w);
             assert_eq!(w.refusal(C1, request(handle)), *reason, "{case}");
             assert_eq!(w.browse_texts("A"), ["longer"], "{case}");
-            w.done(C1, Request::Unlock { handle });
+            w.done(C1, request::Unlock { handle });
             assert_eq!(w.browse_texts("A"), ["a", "longer"], "{case}");
         }
     }
@@ -276,8 +276,8 @@ fn what_a_handle_has_locked_is_free_when_its_browse_waits_and_not_while_it_reads
     let handle = locked(&mut w);
     w.reads = false;
     let next = waiting(&w, BrowseStep::Next(handle));
-    let browsing = w.ask(C1, Request::Browse(next));
-    let getting = w.ask(C2, Request::Get(get("A")));
+    let browsing = w.ask(C1, next);
+    let getting = w.ask(C2, get("A"));
     w.reads = true;
     while !w.fetches.is_empty() {
         w.read();
@@ -311,9 +311,9 @@ fn a_browse_that_waits_sees_what_strict_order_lets_go() {
         selector: Some(Arc::new(selector)),
         ..first(&w, "A")
     };
-    let selected = w.ask(C2, Request::Browse(browse));
+    let selected = w.ask(C2, browse);
     let browse = first(&w, "A");
-    let any = w.ask(C2, Request::Browse(browse));
+    let any = w.ask(C2, browse);
     assert_eq!((shown(&w, selected), shown(&w, any)), (None, None));
     w.pass(Duration::from_secs(2));
     assert_eq!(shown(&w, selected).as_deref(), Some("behind"));

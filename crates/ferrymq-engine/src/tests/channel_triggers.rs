@@ -5,7 +5,7 @@ use ferrymq_types::Priority;
 
 use super::harness::{C1, World, channel_name, put, queue_name};
 use super::sender::{MCA, open, prepare, settle, settled, take};
-use crate::{CHANNEL_TRIGGER_WAIT, ClientRequest, Event, Request};
+use crate::{CHANNEL_TRIGGER_WAIT, Event, request};
 
 /// The triggers since the last call.
 fn triggers(w: &mut World) -> usize {
@@ -17,14 +17,14 @@ fn triggers(w: &mut World) -> usize {
 
 fn check(w: &mut World) -> usize {
     w.events.clear();
-    let request = ClientRequest::CheckChannelTrigger(channel_name("QM1.TO.QM2"));
-    w.done(C1, Request::Client(request));
+    let request = request::CheckChannelTrigger(channel_name("QM1.TO.QM2"));
+    w.done(C1, request);
     triggers(w)
 }
 
 fn close(w: &mut World) {
     let channel = channel_name("QM1.TO.QM2");
-    w.done(MCA, Request::CloseSender { channel });
+    w.done(MCA, request::CloseSender { channel });
 }
 
 #[test]

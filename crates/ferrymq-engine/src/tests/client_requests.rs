@@ -7,16 +7,16 @@ use ferrymq_types::{ReasonCode, UnitOfWorkOutcome};
 
 use super::harness::{C1, C2, World, definitions, get, put, queue_name, unit};
 use super::triggers::monitored;
-use crate::{ClientRequest, Limits, Put, Reply, Request};
+use crate::{Limits, Put, Reply, request};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
 fn resolve(w: &mut World, number: u8, age: Duration) -> Option<UnitOfWorkOutcome> {
-    let request = ClientRequest::Resolve {
+    let request = request::ResolveOutcome {
         id: unit(number),
         age,
     };
-    let Ok(Reply::UnitOfWork(row)) = w.answer(C2, Request::Client(request)).1 else {
+    let Ok(Reply::UnitOfWork(row)) = w.answer(C2, request).1 else {
         panic!("no outcome")
     };
     row.map(|row| row.outcome)
@@ -56,11 +56,11 @@ fn a_commit_that_was_forgotten_early_is_never_called_backed_out() {
 #[test]
 fn a_resolved_token_is_still_refused_after_a_restart() {
     let mut w = World::new();
-    let request = ClientRequest::Resolve {
+    let request = request::ResolveOutcome {
         id: unit(1),
         age: Duration::ZERO,
     };
-    let (after, _) = w.answer(C2, Request::Client(request));
+    let (after, _) = w.answer(C2, request);
     w.crash_at(after);
     let late = Put {
         token: Some(unit(1)),
@@ -93,10 +93,10 @@ fn a_restored_message_is_durable_and_keeps_its_backout_count() {
     w.alter_local("A", |q| q.max_depth = 0);
     w.done(
         C2,
-        Request::Client(ClientRequest::Restore {
+        request::Restore {
             queue: queue_name("A"),
             got,
-        }),
+        },
     );
     w.crash();
     let (_, again) = w.get(get("A"));

@@ -11,7 +11,7 @@ use super::harness::{C1, World, channel_name, named, put, put_np, qmgr_name, que
 use super::sender::MCA;
 use crate::{
     ChannelHealth, Closing, HandleId, Input, Limits, Object, ObjectName, OpenOptions, Opened, Put,
-    Reply, Request,
+    Reply, request,
 };
 
 type Pair = (&'static str, AttributeValue);
@@ -133,7 +133,7 @@ impl Bench {
             binding,
             ..OpenOptions::default()
         };
-        let request = Request::Open {
+        let request = request::Open {
             name: ObjectName::local(queue_name("Q")),
             options,
             dynamic_name: None,
@@ -486,22 +486,22 @@ fn messages_in_doubt_stay_with_their_channel_until_they_are_backed_out() {
         b.w.put(put("Q", &n.to_string()));
     }
     let channel = || channel_name("TO.QM2");
-    let open = Request::OpenSender {
+    let open = request::OpenSender {
         channel: channel(),
         transmission_queue: queue_name(&transmission_queue("QM2")),
     };
     b.w.answer(MCA, open).1.unwrap();
-    let get = Request::SenderGet {
+    let get = request::SenderGet {
         channel: channel(),
         messages_max: 1,
         bytes_max: 1000,
         fast: true,
         wait_until: None,
     };
-    let Ok(Reply::Transmissions { messages, .. }) = b.w.answer(MCA, get).1 else {
+    let Ok(Reply::Transmissions(messages, _)) = b.w.answer(MCA, get).1 else {
         panic!("a message waits");
     };
-    let prepare = Request::PrepareBatch {
+    let prepare = request::PrepareBatch {
         channel: channel(),
         batch: unit(1),
         messages: messages.iter().map(|m| m.sequence).collect(),
@@ -511,9 +511,9 @@ fn messages_in_doubt_stay_with_their_channel_until_they_are_backed_out() {
     b.w.done(MCA, prepare);
     b.health("QM2", ChannelHealth::Retrying);
     assert_eq!(b.waiting(), [1, 3, 2]);
-    b.w.done(MCA, Request::CloseSender { channel: channel() });
+    b.w.done(MCA, request::CloseSender { channel: channel() });
     assert_eq!(b.waiting(), [1, 3, 2]);
-    let resolve = Request::ResolveSender {
+    let resolve = request::ResolveSender {
         channel: channel(),
         resolution: crate::Resolution::BackOut,
     };
@@ -579,7 +579,7 @@ fn transmission_queues_come_and_go_with_their_channels() {
         b.w.engine.depth(&name).is_none()
     };
     // Nobody can take it away from its channel.
-    let close = Request::CloseQueue {
+    let close = request::CloseQueue {
         queue: queue_name(&transmission_queue("QM4")),
         closing: Closing::Deletion { purge: true },
         who: "an operator".to_owned(),
@@ -602,7 +602,7 @@ fn transmission_queues_come_and_go_with_their_channels() {
 fn rule_29_a_receiver_that_is_defined_anew_is_counted_for_from_the_beginning() {
     let mut b = Bench::new();
     let open = |b: &mut Bench| {
-        let request = Request::OpenSender {
+        let request = request::OpenSender {
             channel: channel_name("TO.QM2"),
             transmission_queue: queue_name(&transmission_queue("QM2")),
         };

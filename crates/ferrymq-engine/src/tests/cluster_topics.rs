@@ -8,9 +8,7 @@ use ferrymq_types::{Message, ReasonCode, TransmissionHeader};
 
 use super::cluster::{Bench, text, transmission_queue, word};
 use super::harness::*;
-use crate::{
-    ClientRequest, Input, Limits, Object, ObjectName, Put, Reply, Request, Subscribe, TopicName,
-};
+use crate::{Input, Limits, Object, ObjectName, Put, Reply, Subscribe, TopicName, request};
 
 const TOPIC: ObjectKind = ObjectKind::Kept(KeptKind::Topic);
 const SUB: ObjectKind = ObjectKind::Kept(KeptKind::Subscription);
@@ -120,7 +118,7 @@ fn a_retained_publication_is_kept_for_subscriptions_of_other_queue_managers() {
         create: true,
         ..Subscribe::default()
     };
-    match qm2.answer(C1, Request::Subscribe(Box::new(wanted))) {
+    match qm2.answer(C1, wanted) {
         (_, Ok(Reply::Subscribed(new))) => {
             assert_eq!(qm2.browse_texts(&new.destination), ["at noon"]);
         }
@@ -169,8 +167,8 @@ fn only_publications_for_a_deleted_queue_manager_are_discarded() {
             ..put("Q", "bound")
         });
         let tell = |b: &mut Bench| {
-            let deleted = ClientRequest::SetDeleted([qmgr_name("QM2")].into());
-            b.w.done(C1, Request::Client(deleted));
+            let deleted = request::SetDeleted([qmgr_name("QM2")].into());
+            b.w.done(C1, deleted);
         };
         if is_told_first {
             tell(&mut b);

@@ -8,8 +8,8 @@ use ferrymq_types::{Priority, Properties, Property, PropertyValue, ReasonCode, U
 use super::harness::{C1, C2, World, put, queue_name, unit};
 use crate::limits::SELECTION_ROWS_MAX;
 use crate::{
-    CloseOption, Get, HandleId, InputUse, Many, ObjectName, OpenOptions, Put, Reply, Request,
-    RequestId, Source,
+    CloseOption, Get, HandleId, InputUse, Many, ObjectName, OpenOptions, Put, Reply, RequestId,
+    Source, request,
 };
 
 /// Messages of a batch.
@@ -26,7 +26,7 @@ fn numbered(number: i32) -> Put {
 }
 
 pub(super) fn open(w: &mut World, selector: &str) -> HandleId {
-    let open = Request::Open {
+    let open = request::Open {
         name: ObjectName::local(queue_name("A")),
         options: OpenOptions {
             input: Some(InputUse::Shared),
@@ -52,7 +52,7 @@ fn ask(w: &mut World, handle: HandleId, unit: Option<UnitOfWorkId>) -> RequestId
         wait_until: w.until(core::time::Duration::from_secs(3600)),
         ..Get::of(Source::Handle(handle))
     };
-    let id = w.ask(C1, Request::Get(get));
+    let id = w.ask(C1, get);
     while w.engine.next_tick().is_some_and(|due| due <= w.now) {
         w.pass(core::time::Duration::ZERO);
     }
@@ -156,7 +156,7 @@ fn a_walk_that_came_to_the_end_waits_there_and_goes_with_its_handle() {
     assert_eq!(given(&w, third), (vec!["7".to_owned()], 2));
     assert_eq!(w.engine.requests().parked_count(), 1);
     let option = CloseOption::None;
-    w.done(C1, Request::Close { handle, option });
+    w.done(C1, request::Close { handle, option });
     assert_eq!(w.engine.requests().parked_count(), 0);
     open(&mut w, "number >= 5");
     let other = open(&mut w, "TRUE");
@@ -196,7 +196,7 @@ fn a_get_and_a_browse_that_find_nothing_say_how_many_were_judged() {
         selector: selector.clone(),
         ..super::harness::get("A")
     };
-    let (_, reply) = w.answer(C2, Request::Get(get));
+    let (_, reply) = w.answer(C2, get);
     let none = |reply: Result<Reply, crate::Failure>| match reply {
         Ok(Reply::NothingSelected { examined }) => examined,
         other => panic!("{other:?}"),
@@ -206,7 +206,7 @@ fn a_get_and_a_browse_that_find_nothing_say_how_many_were_judged() {
         selector,
         ..crate::Browse::of(crate::BrowseStep::First(queue_name("A")))
     };
-    assert_eq!(none(w.answer(C2, Request::Browse(browse)).1), 7);
+    assert_eq!(none(w.answer(C2, browse).1), 7);
     assert_eq!(
         w.get_refused(Get {
             matching: crate::MatchIds {

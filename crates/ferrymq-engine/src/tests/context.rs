@@ -11,10 +11,10 @@ use super::handles;
 use super::harness::{C1, C2, World, get, put, queue_name};
 use crate::{
     Browse, BrowseStep, Context, ContextUse, Failure, Get, HandleId, Input, InputUse, Object,
-    ObjectName, OpenOptions, Put, PutOptions, Reply, Request, RequestId, Source,
+    ObjectName, OpenOptions, Put, PutOptions, Reply, Request, RequestId, Source, request,
 };
 
-fn ask(w: &mut World, request: Request) -> Result<Reply, Failure> {
+fn ask(w: &mut World, request: impl Into<Request>) -> Result<Reply, Failure> {
     w.answer(C1, request).1
 }
 
@@ -87,7 +87,7 @@ fn context_of(w: &mut World, queue: &str) -> (String, String) {
 }
 
 fn refused(w: &mut World, p: Put) -> ReasonCode {
-    w.refusal(C1, Request::Put(Box::new(p)))
+    w.refusal(C1, p)
 }
 
 #[test]
@@ -345,12 +345,13 @@ fn a_queue_manager_that_quiesces_refuses_who_asked_for_it_and_serves_the_others(
                 fail_if_quiescing,
                 ..Browse::of(first)
             }),
-            Request::Open {
+            request::Open {
                 name,
                 options,
                 selector: None,
                 dynamic_name: None,
-            },
+            }
+            .into(),
         ]
     };
     for request in calls(true) {

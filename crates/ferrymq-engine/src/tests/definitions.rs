@@ -7,7 +7,7 @@ use ferrymq_objects::{DeliverySequence, Enabled, Queue};
 use ferrymq_types::{ObjectId, Priority, ReasonCode};
 
 use super::harness::{C1, C2, World, alias, get, local, put, queue_name, unit};
-use crate::{Closing, Event, Get, Input, Put, Request};
+use crate::{Closing, Event, Get, Input, Put, request};
 
 #[test]
 fn u15_rows_of_an_unknown_queue_are_kept_reported_and_served_again_when_it_is_known() {
@@ -26,7 +26,7 @@ fn u15_rows_of_an_unknown_queue_are_kept_reported_and_served_again_when_it_is_kn
     };
     assert!(w.has_event(unknown));
     assert_eq!(w.get_refused(get("A")).1, ReasonCode::UNKNOWN_OBJECT_NAME);
-    let dump = Request::Dump {
+    let dump = request::Dump {
         after: None,
         limit: 10,
     };
@@ -58,7 +58,7 @@ fn u15_a_queue_made_anew_under_an_old_name_inherits_nothing() {
 fn u15_a_closed_queue_goes_with_its_definition() {
     let mut w = World::new();
     w.put(put("A", "x"));
-    let close = Request::CloseQueue {
+    let close = request::CloseQueue {
         queue: queue_name("A"),
         closing: Closing::Deletion { purge: true },
         who: "operator".into(),
@@ -75,7 +75,7 @@ fn u15_a_closed_queue_goes_with_its_definition() {
     // The same if the node was down when the deletion was applied.
     let mut w = World::new();
     w.put(put("A", "x"));
-    let close = Request::CloseQueue {
+    let close = request::CloseQueue {
         queue: queue_name("A"),
         closing: Closing::Deletion { purge: true },
         who: "operator".into(),
@@ -112,7 +112,7 @@ fn waits_on_a_queue_that_is_deleted_end_with_2052() {
         wait_until: w.until(Duration::from_secs(10)),
         ..get("A")
     };
-    let waiting = w.ask(C1, Request::Get(wait));
+    let waiting = w.ask(C1, wait);
     w.alter(|qmgr| {
         qmgr.queues.remove(&queue_name("A"));
     });

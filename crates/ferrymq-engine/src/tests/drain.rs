@@ -17,8 +17,8 @@ use crate::limits::{
     BACKLOG_STALL, LEAVE_WAIT, POLLING_PERIOD, PRESENCE_INTERVAL, REPLY_WAIT, SUSPENDED_ROOM,
 };
 use crate::{
-    ClientRequest, ConnectionId, ConsumerFilter, Get, Input, MatchIds, Offer, Readiness, Reply,
-    Request, Settlement, Source,
+    ConnectionId, ConsumerFilter, Get, Input, MatchIds, Offer, Readiness, Reply, Settlement,
+    Source, request,
 };
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -51,7 +51,7 @@ fn request(bench: &mut Bench, reply_to: &str, expiry: Option<Duration>) {
 
 fn read(bench: &mut Bench) {
     let get = open(bench);
-    bench.w.ask(C2, Request::Get(get));
+    bench.w.ask(C2, get);
 }
 
 fn attracts(bench: &mut Bench) -> bool {
@@ -103,7 +103,7 @@ fn regression_a_reply_queue_is_served_until_its_requests_expire() {
             assert_eq!(bench.waiting(), [0, 0, 0], "{order} {reply_to}");
             pass(&mut bench, 2 * SECOND + PRESENCE_INTERVAL);
             assert_eq!(bench.waiting(), [1, 0, 0], "{order} {reply_to}");
-            bench.w.refusal(C1, Request::Get(get("U")));
+            bench.w.refusal(C1, get("U"));
             assert_eq!(
                 announced(&mut bench),
                 Some(Rank::Standby(Readiness::Waiting)),
@@ -258,9 +258,7 @@ fn regression_a_hand_over_does_not_wait_for_the_reader_of_a_kept_queue() {
     pass(&mut bench, SECOND);
     assert!(!presence(&mut bench).draining.contains(&queue_name("U")));
     assert_eq!(bench.waiting(), [0, 0, 0]);
-    bench
-        .w
-        .done(hand_over, Request::Client(ClientRequest::DrainAll));
+    bench.w.done(hand_over, request::DrainAll);
     pass(&mut bench, SECOND);
     assert_eq!(bench.waiting(), [1, 0, 0]);
     read(&mut bench);
@@ -312,13 +310,13 @@ fn regression_a_waiting_get_attracts_messages_unless_its_connection_is_leaving()
         if !is_early {
             suspend(&mut bench, "QM1");
         }
-        let id = bench.w.ask(C2, Request::Get(waiting));
+        let id = bench.w.ask(C2, waiting);
         if is_early {
             pass(&mut bench, LEAVE_WAIT);
             suspend(&mut bench, "QM1");
         }
         if hands_over {
-            bench.w.done(C1, Request::Client(ClientRequest::DrainAll));
+            bench.w.done(C1, request::DrainAll);
         }
         select(&mut bench, &[], 100);
         for _ in 0..2 {
@@ -329,7 +327,7 @@ fn regression_a_waiting_get_attracts_messages_unless_its_connection_is_leaving()
                 Some(Rank::Standby(Readiness::Waiting)),
                 "{case}"
             );
-            bench.w.done(C2, Request::Client(ClientRequest::Leaving));
+            bench.w.done(C2, request::Leaving);
         }
         pass(&mut bench, LEAVE_WAIT);
         arrive(&mut bench, put("U", "x"));
@@ -344,7 +342,7 @@ fn regression_only_an_attracted_message_stays_for_a_slow_poller_until_it_disconn
     connect(&mut bench);
     suspend(&mut bench, "QM1");
     select(&mut bench, &[], 100);
-    bench.w.refusal(C1, Request::Get(get("U")));
+    bench.w.refusal(C1, get("U"));
     pass(&mut bench, LEAVE_WAIT);
     assert_eq!(
         announced(&mut bench),
@@ -370,7 +368,7 @@ fn regression_replies_that_arrive_right_after_a_get_stay_for_the_next_one() {
     (waiting.wait_until, waiting.matching.correlation_id) =
         (bench.w.until(SECOND), Some(correlation(1)));
     reply.descriptor.correlation_id = correlation(1);
-    bench.w.ask(C1, Request::Get(waiting));
+    bench.w.ask(C1, waiting);
     (0..2).for_each(|_| arrive(&mut bench, reply.clone()));
     pass(&mut bench, SECOND);
     assert_eq!(bench.w.browse_texts("U"), ["reply"]);
@@ -394,7 +392,7 @@ fn a_single_get_of_a_connection_that_has_ended_attracts_nothing() {
     let mut bench = bench();
     connect(&mut bench);
     suspend(&mut bench, "QM1");
-    bench.w.refusal(C1, Request::Get(get("U")));
+    bench.w.refusal(C1, get("U"));
     bench.w.disconnect(C1);
     assert!((0..20).all(|_| announced(&mut bench).is_none()));
 }
@@ -405,7 +403,7 @@ fn abandon_get(bench: &mut Bench) -> bool {
         wait_until: bench.w.until(REPLY_WAIT),
         ..open(bench)
     };
-    bench.w.ask(C2, Request::Get(waiting));
+    bench.w.ask(C2, waiting);
     bench.w.disconnect(C2);
     announced(bench).is_some()
 }
@@ -431,7 +429,7 @@ fn regression_an_attracted_message_stays_for_a_job_that_keeps_abandoning_its_get
         // Another consumer that comes once wants it too.
         let mut once = get("U");
         once.selector = Some(std::sync::Arc::new("colour IS NULL".parse().unwrap()));
-        bench.w.ask(C2, Request::Get(once));
+        bench.w.ask(C2, once);
         (0..2).for_each(|_| arrive(&mut bench, put("U", "attracted")));
         bench.w.put(put("U", "other"));
         pass(&mut bench, REPLY_WAIT);
@@ -442,10 +440,10 @@ fn regression_an_attracted_message_stays_for_a_job_that_keeps_abandoning_its_get
             "stops beside another job" => (0..6).for_each(|_| {
                 let mut selecting = get("U");
                 selecting.selector = Some(by_encoding(9));
-                bench.w.ask(C2, Request::Get(selecting));
+                bench.w.ask(C2, selecting);
                 pass(&mut bench, REPLY_WAIT / 6);
             }),
-            "hand-over" => _ = bench.w.done(C1, Request::Client(ClientRequest::DrainAll)),
+            "hand-over" => _ = bench.w.done(C1, request::DrainAll),
             "new suspension" => {
                 let resumed = [("RESUME", AttributeValue::List(vec!["C".into()]))];
                 let attributes = resumed.into_iter().collect();
@@ -462,7 +460,7 @@ fn regression_an_attracted_message_stays_for_a_job_that_keeps_abandoning_its_get
 #[test]
 fn a_job_attracts_messages_only_from_its_second_run_after_the_suspension() {
     let mut bench = bench();
-    bench.w.ask(C2, Request::Get(get("U")));
+    bench.w.ask(C2, get("U"));
     pass(&mut bench, REPLY_WAIT);
     suspend(&mut bench, "QM1");
     for attracts in [false, true, true] {
@@ -531,9 +529,9 @@ fn a_suspended_member_gets_a_share_only_of_a_backlog_that_stalls() {
         bench.w.put(message);
     }
     for _ in 0..3 {
-        bench.w.ask(C2, Request::Get(slow.clone()));
+        bench.w.ask(C2, slow.clone());
         for _ in 0..BACKLOG_STALL.saturating_sub(SECOND).as_secs() * 10 {
-            bench.w.ask(C2, Request::Get(other.clone()));
+            bench.w.ask(C2, other.clone());
             pass(&mut bench, SECOND / 10);
         }
         assert_eq!(bench.waiting(), [0, 0, 0]);
@@ -577,7 +575,7 @@ fn regression_a_waiting_handle_counts_once_and_has_its_claim_again_after_a_resum
         wait_until: bench.w.until(REPLY_WAIT),
         ..open(&mut bench)
     };
-    bench.w.ask(C2, Request::Get(waiting));
+    bench.w.ask(C2, waiting);
     suspend(&mut bench, "QM1");
     let attributes = [("RESUME", AttributeValue::List(vec!["C".into()]))]
         .into_iter()
@@ -602,7 +600,7 @@ fn regression_a_consumer_with_prefetched_messages_attracts_more_only_when_it_sta
             Some(Rank::Standby(Readiness::Waiting))
         );
         bench.w.put(put("U", "x"));
-        bench.w.ask(C2, Request::Get(get.clone()));
+        bench.w.ask(C2, get.clone());
     }
     assert_eq!(announced(&mut bench), None);
     pass(&mut bench, BACKLOG_STALL);
@@ -626,7 +624,7 @@ fn regression_a_consumer_that_acknowledges_large_batches_attracts_the_next_one()
         syncpoint: Some(unit(1)),
         ..get("U")
     };
-    bench.w.ask(C1, Request::Get(waiting));
+    bench.w.ask(C1, waiting);
     suspend(&mut bench, "QM1");
     pass(&mut bench, LEAVE_WAIT);
     for (count, expected) in [
@@ -634,7 +632,7 @@ fn regression_a_consumer_that_acknowledges_large_batches_attracts_the_next_one()
         (30, Some(Rank::Standby(Readiness::Waiting))),
         (1, None),
     ] {
-        let settle = Request::Settle {
+        let settle = request::Settle {
             of: unit(1),
             messages: held.drain(..count).collect(),
             settlement: Settlement::Commit(None),

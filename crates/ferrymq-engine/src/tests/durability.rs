@@ -3,7 +3,7 @@
 use ferrymq_types::Position;
 
 use super::harness::{C1, World, get, put, unit};
-use crate::{Get, Put, Request};
+use crate::{Get, Put, request};
 
 #[test]
 fn u7_a_message_that_is_got_waits_for_its_put_and_for_its_removal() {
@@ -27,7 +27,7 @@ fn u7_a_token_answer_waits_for_the_first_put() {
     let (first, _) = w.put(with_token());
     w.put(put("B", "y"));
     assert_eq!(w.put(with_token()).0, first);
-    let second_commit = Request::GetUnitOfWork { id: unit(1) };
+    let second_commit = request::GetUnitOfWork { id: unit(1) };
     assert_eq!(w.answer(C1, second_commit).0, first);
 }
 
@@ -93,7 +93,7 @@ fn the_cache_is_bounded_and_what_falls_out_is_fetched() {
         assert!(w.engine.cache_bytes() <= 2_000);
     }
     w.reads = false;
-    let reading = w.ask(C1, Request::Get(get("A")));
+    let reading = w.ask(C1, get("A"));
     assert_eq!(w.fetches.len(), 1);
     w.read();
     assert_eq!(&w.got(reading).unwrap().1.message.body[..], b"0");

@@ -15,7 +15,7 @@ use super::handles::NOTHING;
 use super::harness::{C1, C2, World, definitions, get, local, put, put_np, queue_name, unit};
 use crate::{
     CloseOption, Closing, ConnectionId, Event, Get, HandleId, InputUse, Limits, ObjectName,
-    OpenOptions, Opened, Put, Reply, Request, Source,
+    OpenOptions, Opened, Put, Reply, Request, Source, request,
 };
 
 const BOTH: OpenOptions = OpenOptions {
@@ -60,15 +60,20 @@ fn world() -> World {
 }
 
 fn open(model: &str, name: &str, options: OpenOptions) -> Request {
-    Request::Open {
+    request::Open {
         selector: None,
         name: ObjectName::local(queue_name(model)),
         options,
         dynamic_name: Some(name.to_owned()),
     }
+    .into()
 }
 
-fn opened(w: &mut World, connection: ConnectionId, request: Request) -> (Position, Opened) {
+fn opened(
+    w: &mut World,
+    connection: ConnectionId,
+    request: impl Into<Request>,
+) -> (Position, Opened) {
     match w.answer(connection, request) {
         (after, Ok(Reply::Opened(opened))) => (after, opened),
         (_, other) => panic!("{other:?}"),
@@ -87,7 +92,7 @@ pub(super) fn made(
 }
 
 fn close(handle: HandleId, option: CloseOption) -> Request {
-    Request::Close { handle, option }
+    request::Close { handle, option }.into()
 }
 
 fn put_through(handle: HandleId, put: Put) -> Request {
@@ -248,18 +253,18 @@ fn a_close_deletes_what_its_option_says() {
                 syncpoint: Some(unit(1)),
                 ..message
             };
-            w.done_put(C2, Request::Put(Box::new(put)));
+            w.done_put(C2, put);
         } else if on == UncommittedGet {
             w.put(message);
             let get = Get {
                 syncpoint: Some(unit(1)),
                 ..get(&name)
             };
-            let reply = w.answer(C2, Request::Get(get)).1;
+            let reply = w.answer(C2, get).1;
             assert!(matches!(reply, Ok(Reply::Got(_))), "{case}");
         }
         match (w.answer(C1, close(handle, option)).1, expected) {
-            (Ok(Reply::Closed { .. }), Ok(there)) => {
+            (Ok(Reply::Closed(_)), Ok(there)) => {
                 assert_eq!(is_known(&w, &name), there, "{case}");
                 let again = w.refusal(C1, close(handle, option));
                 assert_eq!(again, ReasonCode::HOBJ_ERROR, "{case}");
@@ -329,7 +334,7 @@ fn a_temporary_queue_takes_messages_whose_sender_did_not_know_it() {
     from_afar.descriptor.add_hop();
     w.put(by_default);
     let (begin, puts) = (None, vec![from_afar]);
-    let (_, answer) = w.answer(C2, Request::PutReceived { begin, puts });
+    let (_, answer) = w.answer(C2, request::PutReceived { begin, puts });
     assert!(matches!(answer, Ok(Reply::PutsDone(1))), "{answer:?}");
     let stored = w
         .browse(&name)
@@ -353,7 +358,7 @@ fn a_temporary_queue_stores_amqp_messages_and_jms_replies_as_non_persistent() {
     let mut reply = with("jms.Cid", MessageType::REPLY);
     reply.syncpoint = Some(unit(1));
     let (begin, puts) = (reply.syncpoint, vec![reply]);
-    let (_, answer) = w.answer(C2, Request::PutReceived { begin, puts });
+    let (_, answer) = w.answer(C2, request::PutReceived { begin, puts });
     assert!(matches!(answer, Ok(Reply::PutsDone(1))), "{answer:?}");
     w.commit(C2, unit(1));
     let stored = w
@@ -376,10 +381,10 @@ fn other_handles_of_a_deleted_queue_fail_with_2052_and_can_be_closed() {
     let (_, Opened { handle, .. }) = opened(&mut w, C2, open(&name, "", BOTH));
     let waiting = w.ask(
         C2,
-        Request::Get(Get {
+        Get {
             wait_until: w.until(Duration::from_secs(9)),
             ..get_through(handle)
-        }),
+        },
     );
     w.done(C1, close(creator, CloseOption::None));
     let (_, ended) = w.replies.get(&waiting).unwrap();
@@ -415,14 +420,14 @@ fn a_unit_of_work_over_a_queue_that_was_deleted_meanwhile_ends_well() {
             syncpoint: Some(unit(1)),
             ..get(&name)
         };
-        let reply = w.answer(C2, Request::Get(get)).1;
+        let reply = w.answer(C2, get).1;
         assert!(matches!(reply, Ok(Reply::Got(_))));
         for queue in [name.as_str(), "A"] {
             let put = Put {
                 syncpoint: Some(unit(1)),
                 ..put_np(queue, "put")
             };
-            w.done_put(C2, Request::Put(Box::new(put)));
+            w.done_put(C2, put);
         }
         w.done(C1, close(creator, CloseOption::None));
         assert!(!is_known(&w, &name));
@@ -624,7 +629,7 @@ fn no_space_for_puts_is_no_space_for_permanent_queues() {
 fn a_dynamic_queue_is_deleted_by_command_when_nobody_uses_it() {
     let mut w = world();
     let (handle, name) = made(&mut w, C1, "PERM", "");
-    let delete = |purge| Request::CloseQueue {
+    let delete = |purge| request::CloseQueue {
         queue: queue_name(&name),
         closing: Closing::Deletion { purge },
         who: "admin".to_owned(),
@@ -646,7 +651,7 @@ fn an_altered_permanent_queue_is_as_altered_after_a_crash() {
     let attributes: Attributes = [("MAXDEPTH", AttributeValue::Number(1))]
         .into_iter()
         .collect();
-    let alter = Request::AlterQueue {
+    let alter = request::AlterQueue {
         queue: queue_name(&name),
         attributes: attributes.clone(),
     };
@@ -655,7 +660,7 @@ fn an_altered_permanent_queue_is_as_altered_after_a_crash() {
     w.crash();
     w.put(put(&name, "x"));
     assert_eq!(w.put_refused(put(&name, "y")), ReasonCode::Q_FULL);
-    let alter = Request::AlterQueue {
+    let alter = request::AlterQueue {
         queue: queue_name("A"),
         attributes,
     };

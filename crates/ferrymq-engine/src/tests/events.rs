@@ -12,6 +12,7 @@ use super::harness::{
 };
 use crate::{
     Event, Get, Input, InputUse, Limits, Object, ObjectName, OpenOptions, Put, Reply, Request,
+    request,
 };
 
 const PERFORMANCE: &str = "SYSTEM.ADMIN.PERFM.EVENT";
@@ -42,7 +43,7 @@ fn watched(change: impl FnOnce(&mut LocalQueue)) -> World {
 /// The events that wait on a queue, which takes them away.
 fn reported(w: &mut World, queue: &str) -> Vec<PcfMessage> {
     let mut all = Vec::new();
-    while let (_, Ok(Reply::Got(got))) = w.answer(C2, Request::Get(get(queue))) {
+    while let (_, Ok(Reply::Got(got))) = w.answer(C2, get(queue)) {
         let descriptor = &got.message.descriptor;
         assert_eq!(descriptor.format, MessageDescriptor::FORMAT_EVENT);
         all.push(PcfMessage::read(&got.message.data(), descriptor.encoding).unwrap());
@@ -448,7 +449,7 @@ fn event_messages_have_the_persistence_of_their_queue_and_go_where_its_name_lead
 }
 
 fn opening(queue: &str, queue_manager: Option<&str>, input: bool) -> Request {
-    Request::Open {
+    request::Open {
         selector: None,
         name: ObjectName::parse(queue, queue_manager.unwrap_or_default()).unwrap(),
         options: OpenOptions {
@@ -458,6 +459,7 @@ fn opening(queue: &str, queue_manager: Option<&str>, input: bool) -> Request {
         },
         dynamic_name: None,
     }
+    .into()
 }
 
 type Switch = fn(&mut QueueManagerEvents) -> &mut Enabled;
@@ -627,10 +629,10 @@ fn a_wait_that_is_inhibited_is_reported() {
     let wait_until = w.until(Duration::from_secs(9));
     w.ask(
         C1,
-        Request::Get(Get {
+        Get {
             wait_until,
             ..get("A")
-        }),
+        },
     );
     w.alter_local("A", |q| q.get = Enabled::No);
     let events = reported(&mut w, QUEUE_MANAGER);

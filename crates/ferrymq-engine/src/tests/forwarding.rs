@@ -13,8 +13,8 @@ use super::cluster::{Bench, text, transmission_queue, word};
 use super::harness::{C1, C2, World, channel_name, get, put, put_np, qmgr_name, queue_name, unit};
 use super::sender::MCA;
 use crate::{
-    ChannelHealth, ClientReply, ClientRequest, ConnectionId, HandOverRequest, Input, Object,
-    ObjectName, Presence, Put, Reply, Request, RequestId, Transmission,
+    ChannelHealth, ConnectionId, FailedCalls, Input, Object, ObjectName, Presence, Put, Reply,
+    RequestId, Transmission, request,
 };
 
 const MOVER: ConnectionId = ConnectionId(20);
@@ -35,16 +35,16 @@ fn bench() -> Bench {
 fn announce(w: &mut World, change: impl FnOnce(&mut Presence)) {
     let mut presence = Presence::new(ClusterName::new("C").unwrap());
     change(&mut presence);
-    let request = ClientRequest::SetPresence(qmgr_name("QM2"), Some(Arc::new(presence)));
-    w.done(MOVER, Request::Client(request));
+    let request = request::SetPresence(qmgr_name("QM2"), Some(Arc::new(presence)));
+    w.done(MOVER, request);
 }
 
 fn set_home(w: &mut World, member: &str, state: HomeState) {
     let mut table = HomeTable::default();
     let home = Home::new(qmgr_name(member), state, 1);
     table.set(HomeKey::Queue(queue_name("K")), Some(home));
-    let request = ClientRequest::SetHomes(Some(Arc::new(table)));
-    w.done(MOVER, Request::Client(request));
+    let request = request::SetHomes(Some(Arc::new(table)));
+    w.done(MOVER, request);
 }
 
 pub(super) fn set_health(w: &mut World, health: ChannelHealth) {
@@ -53,7 +53,7 @@ pub(super) fn set_health(w: &mut World, health: ChannelHealth) {
 }
 
 fn start(w: &mut World, connection: ConnectionId, put: Put) -> RequestId {
-    w.ask(connection, Request::Put(Box::new(put)))
+    w.ask(connection, put)
 }
 
 /// `None` while the request waits.
@@ -69,7 +69,7 @@ fn result(w: &World, id: RequestId) -> Option<ReasonCode> {
 /// Runs the channel to QM2 until it has nothing more to send.
 pub(super) fn deliver(w: &mut World) -> Vec<Transmission> {
     let channel = || channel_name("TO.QM2");
-    let open = Request::OpenSender {
+    let open = request::OpenSender {
         channel: channel(),
         transmission_queue: queue_name(&transmission_queue("QM2")),
     };
@@ -77,18 +77,18 @@ pub(super) fn deliver(w: &mut World) -> Vec<Transmission> {
         panic!("no sender");
     };
     let (mut all, mut last) = (Vec::new(), state.last_sent);
-    let next = Request::SenderGet {
+    let next = request::SenderGet {
         channel: channel(),
         messages_max: 50,
         bytes_max: 1_000_000,
         fast: true,
         wait_until: None,
     };
-    while let Ok(Reply::Transmissions { messages, .. }) = w.answer(MCA, next.clone()).1 {
+    while let Ok(Reply::Transmissions(messages, _)) = w.answer(MCA, next.clone()).1 {
         let first_number = last.saturating_add(1);
         last = last.saturating_add(messages.len() as u64);
         let batch = UnitOfWorkId::new(u128::from(last).to_be_bytes());
-        let prepare = Request::PrepareBatch {
+        let prepare = request::PrepareBatch {
             channel: channel(),
             batch,
             messages: messages.iter().map(|it| it.sequence).collect(),
@@ -96,7 +96,7 @@ pub(super) fn deliver(w: &mut World) -> Vec<Transmission> {
             last_number: last,
         };
         w.done(MCA, prepare);
-        let settle = Request::SettleSender {
+        let settle = request::SettleSender {
             channel: channel(),
             generation: state.row.generation,
             last_committed: last,
@@ -131,8 +131,8 @@ fn regression_workload_balancing_does_not_spread_an_ordered_queue_that_has_no_ho
     let mut b = bench();
     let attributes = [("ORDERKEY", text("*")), ("CLWLUSEQ", word("ANY"))];
     b.queue("QM1", "K", &attributes);
-    let no_homes = ClientRequest::SetHomes(Some(Arc::default()));
-    b.w.done(MOVER, Request::Client(no_homes));
+    let no_homes = request::SetHomes(Some(Arc::default()));
+    b.w.done(MOVER, no_homes);
     b.define("QM1", ObjectKind::RemoteQueue, "ANY", &[]);
     let named = [("RNAME", text("K")), ("RQMNAME", text("QM3"))];
     b.define("QM1", ObjectKind::RemoteQueue, "K.AT.QM3", &named);
@@ -165,7 +165,13 @@ fn a_put_or_commit_is_answered_when_the_home_has_its_messages() {
         priority: Some(Priority::MAX),
         ..put("K", "urgent")
     });
-    let commit = w.ask(C1, Request::Commit { id: unit(1) });
+    let commit = w.ask(
+        C1,
+        request::Commit {
+            id: unit(1),
+            failures: None,
+        },
+    );
     w.put(put("U", "is not held up"));
     assert_eq!([first, named, commit].map(|id| result(w, id)), [None; 3]);
     assert_eq!(w.get_refused(get("K")).1, ReasonCode::HOME_ELSEWHERE);
@@ -199,7 +205,7 @@ fn an_outcome_stays_in_doubt_until_the_home_has_the_message_also_after_a_crash()
     w.crash();
     set_home(w, "QM2", HomeState::Active);
     let (id, age) = (unit(1), Duration::from_secs(30));
-    let asked = w.ask(C1, Request::Client(ClientRequest::Resolve { id, age }));
+    let asked = w.ask(C1, request::ResolveOutcome { id, age });
     assert_eq!(result(w, asked), None);
     assert_eq!(texts(&deliver(w)), ["1"]);
     assert_eq!(result(w, asked), Some(ReasonCode::NONE));
@@ -209,10 +215,7 @@ fn an_outcome_stays_in_doubt_until_the_home_has_the_message_also_after_a_crash()
 fn a_jms_put_waits_for_the_home_instead_of_being_in_doubt() {
     let w = &mut bench().w;
     set_home(w, "QM2", HomeState::Active);
-    w.done(
-        C1,
-        Request::Client(ClientRequest::SetClientId("shop".to_owned())),
-    );
+    w.done(C1, request::SetClientId("shop".to_owned()));
     let sent = start(w, C1, put("K", "1"));
     w.pass(Duration::from_secs(300));
     assert_eq!(result(w, sent), None);
@@ -288,19 +291,19 @@ fn a_move_waits_for_open_work_and_later_puts_follow_the_backlog() {
     set_home(w, "QM1", HomeState::Paused(heir()));
     start(w, C2, put("K", "3"));
     w.disconnect(C2);
-    let flush = w.ask(MOVER, Request::Client(ClientRequest::FlushPaused));
+    let flush = w.ask(MOVER, request::FlushPaused);
     w.put(in_unit("2"));
     assert_eq!(result(w, flush), None);
     w.commit(C1, unit(1));
     assert_eq!(result(w, flush), Some(ReasonCode::NONE));
 
     set_home(w, "QM1", HomeState::Moving(heir()));
-    let send = ClientRequest::SendQueue {
+    let send = request::SendQueue {
         queue: queue_name("K"),
         to: heir(),
         target: queue_name("K"),
     };
-    let send = w.ask(MOVER, Request::Client(send));
+    let send = w.ask(MOVER, send);
     assert_eq!(result(w, send), None);
     assert_eq!(texts(&deliver(w)), ["1", "2"]);
     assert_eq!(result(w, send), Some(ReasonCode::NONE));
@@ -321,12 +324,11 @@ fn the_heir_of_a_stalled_move_refuses_puts_and_their_commit() {
             ..put("K", "x")
         },
     );
-    let commit = ClientRequest::Commit {
+    let commit = request::Commit {
         id: unit(1),
-        failures_seen: 0,
-        failures_outside: 0,
+        failures: Some(FailedCalls::default()),
     };
-    let commit = w.ask(C1, Request::Client(commit));
+    let commit = w.ask(C1, commit);
     w.pass(Duration::from_secs(25));
     assert_eq!(result(w, waiting), Some(ReasonCode::HOME_NOT_AVAILABLE));
     assert_eq!(result(w, commit), Some(ReasonCode::BACKED_OUT));
@@ -365,24 +367,18 @@ fn the_alias_of_a_member_applies_once_that_is_suspended() {
 
 #[test]
 fn adopted_commits_replace_fences_and_survive_a_crash() {
-    let ask = |request| Request::Client(ClientRequest::HandOver(Box::new(request)));
     let (mut old, mut heir) = (World::new(), World::new());
     let (id, age) = (unit(1), Duration::ZERO);
-    let resolve = || Request::Client(ClientRequest::Resolve { id, age });
+    let resolve = || request::ResolveOutcome { id, age };
     heir.ask(C1, resolve());
     old.put(Put {
         token: Some(id),
         ..put("A", "x")
     });
-    let Ok(Reply::Client(ClientReply::Commits(rows, horizon))) =
-        old.answer(C1, ask(HandOverRequest::Commits(None))).1
-    else {
+    let Ok(Reply::Commits(rows, horizon)) = old.answer(C1, request::ListCommits(None)).1 else {
         panic!("no commits");
     };
-    heir.done(
-        C1,
-        ask(HandOverRequest::AdoptCommits(rows.clone(), horizon)),
-    );
+    heir.done(C1, request::AdoptCommits(rows.clone(), horizon));
     heir.crash();
     let found = heir.answer(C1, resolve()).1;
     assert!(matches!(found, Ok(Reply::UnitOfWork(Some(row))) if rows.contains(&row)));
@@ -406,14 +402,26 @@ fn a_parked_put_delays_only_its_queue_its_unit_of_work_and_earlier_deliveries() 
             ..put("K", "2")
         },
     );
-    let commit = w.ask(C1, Request::Commit { id: unit(2) });
+    let commit = w.ask(
+        C1,
+        request::Commit {
+            id: unit(2),
+            failures: None,
+        },
+    );
 
     w.put(put("U", "passes"));
     w.begin(C1, unit(3));
     w.get_in("U", unit(3));
     w.commit(C1, unit(3));
 
-    let acknowledgement = w.ask(C1, Request::Commit { id: unit(1) });
+    let acknowledgement = w.ask(
+        C1,
+        request::Commit {
+            id: unit(1),
+            failures: None,
+        },
+    );
     let waiting = [first, commit, acknowledgement];
     assert_eq!(waiting.map(|id| result(w, id)), [None; 3]);
     set_health(w, ChannelHealth::Ready);

@@ -7,7 +7,7 @@ use ferrymq_types::{Position, Priority, ReasonCode};
 
 use super::handles::{ALL, opened};
 use super::harness::{C1, C2, World, correlation, get, message_id, put, put_np, queue_name, unit};
-use crate::{CloseOption, Event, Get, HandleId, Input, MatchIds, Put, Request, Source};
+use crate::{CloseOption, Event, Get, HandleId, Input, MatchIds, Put, Request, Source, request};
 
 fn with_priority(queue: &str, body: &str, priority: u8) -> Put {
     Put {
@@ -102,7 +102,7 @@ fn inhibited_gets_are_2016_also_through_an_alias_and_end_waits() {
         wait_until: w.until(Duration::from_secs(10)),
         ..get("AL")
     };
-    let waiting = w.ask(C1, Request::Get(wait));
+    let waiting = w.ask(C1, wait);
     w.alter(|qmgr| match qmgr.queues.get_mut(&queue_name("AL")) {
         Some(Queue::Alias(q)) => q.get = Enabled::No,
         other => panic!("{other:?}"),
@@ -239,8 +239,8 @@ fn u9_a_get_locks_reads_then_removes_and_gives_back_when_nobody_waits_any_more()
     w.put(put("A", "2"));
     w.reads = false;
     let written = w.journal.len();
-    let first = w.ask(C1, Request::Get(get("A")));
-    let second = w.ask(C2, Request::Get(get("A")));
+    let first = w.ask(C1, get("A"));
+    let second = w.ask(C2, get("A"));
     // Nothing is removed before it is read and verified; the second get does not wait for the first.
     assert_eq!((w.journal.len(), w.fetches.len()), (written, 2));
     w.disconnect(C1);
@@ -284,10 +284,10 @@ fn u9_a_get_under_syncpoint_whose_unit_ended_while_it_read_takes_nothing() {
     w.reads = false;
     let reading = w.ask(
         C1,
-        Request::Get(Get {
+        Get {
             syncpoint: Some(unit(1)),
             ..get("A")
-        }),
+        },
     );
     w.commit(C1, unit(1));
     w.read();
@@ -333,7 +333,7 @@ fn regression_a_get_that_reads_ends_with_what_it_reads_from_and_does_not_wait() 
             "its handle is closed",
             |w, handle| {
                 let option = CloseOption::None;
-                w.done(C1, Request::Close { handle, option });
+                w.done(C1, request::Close { handle, option });
             },
             ReasonCode::HOBJ_ERROR,
         ),
@@ -345,11 +345,11 @@ fn regression_a_get_that_reads_ends_with_what_it_reads_from_and_does_not_wait() 
         w.reads = false;
         let reading = w.ask(
             C1,
-            Request::Get(Get {
+            Get {
                 fail_if_quiescing: true,
                 wait_until: w.until(Duration::from_secs(60)),
                 ..Get::of(Source::Handle(handle))
-            }),
+            },
         );
         end(&mut w, handle);
         let told = w

@@ -7,8 +7,8 @@ use ferrymq_types::{CorrelationId, MessageDescriptor, MessageId, Persistence, Re
 use super::handles::{ALL, opened};
 use super::harness::{C1, C2, World, get, named, put, unit};
 use crate::{
-    Browse, Browsed, ConnectionId, Get, HandleId, MatchIds, Object, Put, PutDone, Reply, Request,
-    Source,
+    Browse, Browsed, ConnectionId, Get, HandleId, MatchIds, Object, Put, PutDone, Reply, Source,
+    request,
 };
 
 pub(super) const IN_GROUP: u32 = MessageDescriptor::FLAG_MSG_IN_GROUP;
@@ -58,7 +58,7 @@ pub(super) fn whole(handle: HandleId) -> Get {
 
 /// The warning of a put that is done, or why it is refused.
 pub(super) fn putting(w: &mut World, put: Put) -> Result<ReasonCode, ReasonCode> {
-    match w.answer(C1, Request::Put(Box::new(put))).1 {
+    match w.answer(C1, put).1 {
         Ok(Reply::Put(PutDone { warning, .. })) => Ok(warning),
         Ok(other) => panic!("{other:?}"),
         Err(failure) => Err(failure.reason),
@@ -71,7 +71,7 @@ pub(super) fn getting(
     connection: ConnectionId,
     get: Get,
 ) -> Result<(String, ReasonCode), ReasonCode> {
-    match w.answer(connection, Request::Get(get)).1 {
+    match w.answer(connection, get).1 {
         Ok(Reply::Got(got)) => Ok((text(&got.message.body), got.warning)),
         Ok(other) => panic!("{other:?}"),
         Err(failure) => Err(failure.reason),
@@ -101,7 +101,7 @@ pub(super) fn drained(w: &mut World, get: &Get) -> String {
 }
 
 pub(super) fn browsing(w: &mut World, browse: Browse) -> Result<String, ReasonCode> {
-    match w.answer(C1, Request::Browse(browse)).1 {
+    match w.answer(C1, browse).1 {
         Ok(Reply::Browsed(Browsed { message, .. })) => Ok(text(&message.body)),
         Ok(other) => panic!("{other:?}"),
         Err(failure) => Err(failure.reason),
@@ -112,14 +112,14 @@ pub(super) fn closing(w: &mut World, handle: HandleId) -> ReasonCode {
     match w
         .answer(
             C1,
-            Request::Close {
+            request::Close {
                 handle,
                 option: crate::CloseOption::None,
             },
         )
         .1
     {
-        Ok(Reply::Closed { warning }) => warning,
+        Ok(Reply::Closed(warning)) => warning,
         other => panic!("{other:?}"),
     }
 }
@@ -452,10 +452,10 @@ fn a_get_waits_until_the_group_is_complete() {
     let until = Some(w.now.saturating_add(Duration::from_secs(60)));
     let waiting = w.ask(
         C2,
-        Request::Get(Get {
+        Get {
             wait_until: until,
             ..whole(h)
-        }),
+        },
     );
     w.put(member(named("A"), group(1), 3, LAST, "3"));
     w.put(member(named("A"), group(1), 1, IN_GROUP, "1"));
@@ -469,10 +469,10 @@ fn a_get_waits_until_the_group_is_complete() {
     assert_eq!(getting(&mut w, C2, in_order(h)).unwrap().0, "4");
     let waiting = w.ask(
         C2,
-        Request::Get(Get {
+        Get {
             wait_until: until,
             ..in_order(h)
-        }),
+        },
     );
     w.put(put("A", "other"));
     w.put(member(named("A"), group(2), 3, LAST, "6"));
@@ -492,7 +492,7 @@ fn a_group_put_in_a_unit_of_work_is_there_at_once_and_each_is_served_to_one_gett
                 wait_until: until,
                 ..whole(h)
             };
-            (connection, h, w.ask(connection, Request::Get(get)))
+            (connection, h, w.ask(connection, get))
         })
         .into();
     let h = opened(&mut w, C1, "A", ALL);

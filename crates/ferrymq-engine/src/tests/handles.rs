@@ -5,7 +5,7 @@ use ferrymq_types::ReasonCode;
 use super::harness::{C1, C2, World, get, put, put_np, qmgr_name, queue_name, unit};
 use crate::{
     Browse, BrowseStep, Browsed, CloseOption, ConnectionId, Get, HandleId, InputUse, Object,
-    ObjectName, OpenOptions, Opened, Put, Reply, Request, Source,
+    ObjectName, OpenOptions, Opened, Put, Reply, Request, Source, request,
 };
 
 pub(super) const NOTHING: OpenOptions = OpenOptions {
@@ -58,12 +58,13 @@ const GET_AND_BROWSE: OpenOptions = OpenOptions {
 };
 
 pub(super) fn open(queue: &str, options: OpenOptions) -> Request {
-    Request::Open {
+    request::Open {
         selector: None,
         name: ObjectName::local(queue_name(queue)),
         options,
         dynamic_name: None,
     }
+    .into()
 }
 
 pub(super) fn opened(
@@ -141,7 +142,7 @@ fn opening_is_refused_with_the_reason_of_each_case() {
         (
             "input elsewhere",
             World::new(),
-            Request::Open {
+            Request::from(request::Open {
                 selector: None,
                 name: ObjectName {
                     queue: queue_name("A"),
@@ -149,7 +150,7 @@ fn opening_is_refused_with_the_reason_of_each_case() {
                 },
                 options: SHARED,
                 dynamic_name: None,
-            },
+            }),
             Some(ReasonCode::OPTION_NOT_VALID_FOR_TYPE),
         ),
         (
@@ -214,7 +215,7 @@ fn a_queue_with_noshare_is_used_by_one_at_a_time() {
     assert_eq!(w.get_refused(get("A")).1, ReasonCode::OBJECT_IN_USE);
     w.done(
         C1,
-        Request::Close {
+        request::Close {
             handle: first,
             option: CloseOption::None,
         },
@@ -258,7 +259,7 @@ fn a_handle_allows_what_it_was_opened_for() {
         ReasonCode::NO_MSG_UNDER_CURSOR
     );
     assert_eq!(
-        refused(BROWSE, |handle| Request::Unlock { handle }),
+        refused(BROWSE, |handle| Request::from(request::Unlock { handle })),
         ReasonCode::NO_MSG_LOCKED
     );
     let both = opened(
@@ -280,14 +281,11 @@ fn a_handle_allows_what_it_was_opened_for() {
 fn a_handle_is_its_connections_and_ends_with_it() {
     let mut w = World::new();
     let handle = opened(&mut w, C2, "A", EXCLUSIVE);
-    assert_eq!(
-        w.refusal(C1, Request::Get(through(handle))),
-        ReasonCode::HOBJ_ERROR
-    );
+    assert_eq!(w.refusal(C1, through(handle)), ReasonCode::HOBJ_ERROR);
     assert_eq!(
         w.refusal(
             C1,
-            Request::Close {
+            request::Close {
                 handle,
                 option: CloseOption::None
             }
@@ -299,7 +297,7 @@ fn a_handle_is_its_connections_and_ends_with_it() {
     assert_eq!(
         w.refusal(
             C2,
-            Request::Close {
+            request::Close {
                 handle,
                 option: CloseOption::None
             }
@@ -321,7 +319,7 @@ fn maxhands_bounds_the_handles_of_a_connection() {
     opened(&mut w, C2, "A", OUTPUT);
     w.done(
         C1,
-        Request::Close {
+        request::Close {
             handle: first,
             option: CloseOption::None,
         },
@@ -333,14 +331,14 @@ fn maxhands_bounds_the_handles_of_a_connection() {
 fn a_queue_that_is_open_is_neither_cleared_nor_deleted() {
     let mut w = World::new();
     let handle = opened(&mut w, C2, "A", OUTPUT);
-    let clear = || Request::Clear {
+    let clear = || request::Clear {
         queue: queue_name("A"),
         who: "op".into(),
     };
     assert_eq!(w.refusal(C1, clear()), ReasonCode::OBJECT_IN_USE);
     w.done(
         C2,
-        Request::Close {
+        request::Close {
             handle,
             option: CloseOption::None,
         },
@@ -386,12 +384,12 @@ fn a_locked_message_is_nobody_elses_until_the_cursor_lets_it_go() {
     type End = fn(&mut World, HandleId);
     let ends: [(&str, End); 5] = [
         ("unlock", |w, handle| {
-            w.done(C1, Request::Unlock { handle });
+            w.done(C1, request::Unlock { handle });
         }),
         ("close", |w, handle| {
             w.done(
                 C1,
-                Request::Close {
+                request::Close {
                     handle,
                     option: CloseOption::None,
                 },
@@ -450,7 +448,7 @@ fn the_message_under_the_cursor_is_got_and_nobody_elses() {
         assert_eq!(&got.message.body[..], expected.as_bytes());
         // It is got once.
         assert_eq!(
-            w.refusal(C1, Request::Get(under_cursor(handle))),
+            w.refusal(C1, under_cursor(handle)),
             ReasonCode::NO_MSG_UNDER_CURSOR
         );
     }
@@ -475,7 +473,7 @@ fn the_message_under_the_cursor_is_got_and_nobody_elses() {
     );
     w.get_text("A");
     assert_eq!(
-        w.refusal(C1, Request::Get(under_cursor(handle))),
+        w.refusal(C1, under_cursor(handle)),
         ReasonCode::NO_MSG_UNDER_CURSOR
     );
 }
@@ -551,7 +549,7 @@ fn two_browses_under_way_together_lock_one_message() {
     }
     w.done(
         C1,
-        Request::Close {
+        request::Close {
             handle,
             option: CloseOption::None,
         },
@@ -577,7 +575,7 @@ fn a_handle_whose_name_leads_elsewhere_is_2041() {
     assert_eq!(w.refusal(C1, looking), ReasonCode::OBJECT_CHANGED);
     w.done(
         C1,
-        Request::Close {
+        request::Close {
             handle,
             option: CloseOption::None,
         },
@@ -590,14 +588,14 @@ fn a_get_that_waits_through_a_handle_ends_with_it() {
     let handle = opened(&mut w, C1, "A", SHARED);
     let waiting = w.ask(
         C1,
-        Request::Get(Get {
+        Get {
             wait_until: w.until(std::time::Duration::from_secs(9)),
             ..through(handle)
-        }),
+        },
     );
     w.done(
         C1,
-        Request::Close {
+        request::Close {
             handle,
             option: CloseOption::None,
         },

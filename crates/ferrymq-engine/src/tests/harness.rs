@@ -20,7 +20,7 @@ use super::rows::Rows;
 use crate::{
     Browse, BrowseStep, Browsed, ConnectionId, Context, Effect, Engine, Event, Failure, FetchId,
     Fetched, Get, Got, Input, Limits, Object, ObjectName, Put, PutDone, Reply, Request, RequestId,
-    Source,
+    Source, request,
 };
 
 const START: Timestamp = Timestamp::from_millis(1_000_000_000);
@@ -239,6 +239,7 @@ pub(super) struct World {
     pub(super) is_checked: bool,
     pub(super) damaged: BTreeSet<(ObjectId, Sequence)>,
     pub(super) next_request: u64,
+    reply_checks: BTreeMap<RequestId, fn(Reply) -> bool>,
     epoch: Epoch,
 }
 
@@ -274,6 +275,7 @@ impl World {
             is_checked: true,
             damaged: BTreeSet::new(),
             next_request: 1,
+            reply_checks: BTreeMap::new(),
             epoch,
         }
     }
@@ -395,6 +397,13 @@ impl World {
                         after <= self.rows.position,
                         "a reply waits for what is written"
                     );
+                    if let (Some(is_expected), Ok(reply)) = (self.reply_checks.remove(&id), &reply)
+                    {
+                        assert!(
+                            is_expected(reply.clone()),
+                            "{id:?} has another type of reply: {reply:?}"
+                        );
+                    }
                     let before = self.replies.insert(id, (after, reply));
                     assert!(before.is_none(), "{id:?} is answered once");
                     self.answered.push(id);
@@ -448,9 +457,15 @@ impl World {
     }
 
     /// Asks, from any connection. The answer may come later.
-    pub(super) fn ask(&mut self, connection: ConnectionId, request: Request) -> RequestId {
+    pub(super) fn ask(
+        &mut self,
+        connection: ConnectionId,
+        request: impl Into<Request>,
+    ) -> RequestId {
+        let request = request.into();
         let id = RequestId(self.next_request);
         self.next_request += 1;
+        self.reply_checks.insert(id, request.reply_check());
         self.input(Input::Requests {
             connection,
             requests: vec![(id, request)],
@@ -462,21 +477,32 @@ impl World {
     pub(super) fn answer(
         &mut self,
         connection: ConnectionId,
-        request: Request,
+        request: impl Into<Request>,
     ) -> (Position, Result<Reply, Failure>) {
         let id = self.ask(connection, request);
         self.replies.get(&id).cloned().expect("an answer")
     }
 
-    pub(super) fn done(&mut self, connection: ConnectionId, request: Request) -> Position {
+    pub(super) fn done(
+        &mut self,
+        connection: ConnectionId,
+        request: impl Into<Request>,
+    ) -> Position {
         match self.answer(connection, request) {
-            (after, Ok(Reply::Done | Reply::Closed { .. })) => after,
+            (
+                after,
+                Ok(Reply::Done | Reply::Closed(_) | Reply::BackedOut(_) | Reply::Set(None)),
+            ) => after,
             (_, other) => panic!("{other:?}"),
         }
     }
 
     /// The reason why a request is refused.
-    pub(super) fn refusal(&mut self, connection: ConnectionId, request: Request) -> ReasonCode {
+    pub(super) fn refusal(
+        &mut self,
+        connection: ConnectionId,
+        request: impl Into<Request>,
+    ) -> ReasonCode {
         match self.answer(connection, request) {
             (_, Err(failure)) => failure.reason,
             (_, Ok(Reply::NothingSelected { .. })) => ReasonCode::NO_MSG_AVAILABLE,
@@ -486,32 +512,32 @@ impl World {
     }
 
     pub(super) fn put(&mut self, put: Put) -> (Position, PutDone) {
-        match self.answer(C1, Request::Put(Box::new(put))) {
+        match self.answer(C1, put) {
             (after, Ok(Reply::Put(done))) => (after, done),
             (_, other) => panic!("{other:?}"),
         }
     }
 
     /// A put that succeeds.
-    pub(super) fn done_put(&mut self, connection: ConnectionId, put: Request) {
+    pub(super) fn done_put(&mut self, connection: ConnectionId, put: impl Into<Request>) {
         let (_, reply) = self.answer(connection, put);
         assert!(matches!(reply, Ok(Reply::Put(_))), "{reply:?}");
     }
 
     pub(super) fn put_refused(&mut self, put: Put) -> ReasonCode {
-        self.refusal(C1, Request::Put(Box::new(put)))
+        self.refusal(C1, put)
     }
 
     pub(super) fn begin(&mut self, connection: ConnectionId, id: UnitOfWorkId) {
-        self.done(connection, Request::Begin { id });
+        self.done(connection, request::Begin { id });
     }
 
     pub(super) fn commit(&mut self, connection: ConnectionId, id: UnitOfWorkId) -> Position {
-        self.done(connection, Request::Commit { id })
+        self.done(connection, request::Commit { id, failures: None })
     }
 
     pub(super) fn back_out(&mut self, connection: ConnectionId, id: UnitOfWorkId) -> Position {
-        self.done(connection, Request::BackOut { id, cause: None })
+        self.done(connection, request::BackOut { id, cause: None })
     }
 
     pub(super) fn got(&self, id: RequestId) -> Option<(Position, Got)> {
@@ -522,7 +548,7 @@ impl World {
     }
 
     pub(super) fn get(&mut self, get: Get) -> (Position, Got) {
-        let id = self.ask(C1, Request::Get(get));
+        let id = self.ask(C1, get);
         self.got(id)
             .unwrap_or_else(|| panic!("{:?}", self.replies.get(&id)))
     }
@@ -541,7 +567,7 @@ impl World {
 
     /// What a get without wait is refused with, and what that waits for.
     pub(super) fn get_refused(&mut self, get: Get) -> (Position, ReasonCode) {
-        match self.answer(C2, Request::Get(get)) {
+        match self.answer(C2, get) {
             (after, Err(failure)) => (after, failure.reason),
             (after, Ok(Reply::NothingSelected { .. })) => (after, ReasonCode::NO_MSG_AVAILABLE),
             (after, Ok(Reply::TooLong { .. })) => (after, ReasonCode::TRUNCATED_MSG_FAILED),
@@ -560,7 +586,7 @@ impl World {
         let mut all = Vec::new();
         let mut next = BrowseStep::First(queue_name(queue));
         loop {
-            match self.answer(C2, Request::Browse(Browse::of(next))) {
+            match self.answer(C2, Browse::of(next)) {
                 (_, Ok(Reply::Browsed(browsed))) => {
                     next = BrowseStep::After(queue_name(queue), browsed.cursor);
                     all.push(browsed);

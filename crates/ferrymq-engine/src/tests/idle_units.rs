@@ -8,7 +8,7 @@ use super::handles::opened;
 use super::harness::{C1, C2, World, definitions, get, put, unit};
 use crate::{
     CloseOption, ConnectionId, Event, Get, HandleId, Input, InputUse, Limits, OpenOptions, Request,
-    Settlement, Source,
+    Settlement, Source, request,
 };
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -67,12 +67,19 @@ fn a_unit_of_work_in_which_nothing_happens_is_backed_out_and_its_messages_have_f
         syncpoint: Some(unit(1)),
         ..get("A")
     };
-    for call in [Request::Get(more), Request::Commit { id: unit(1) }] {
+    for call in [
+        Request::Get(more),
+        request::Commit {
+            id: unit(1),
+            failures: None,
+        }
+        .into(),
+    ] {
         assert_eq!(w.refusal(C1, call), ReasonCode::BACKED_OUT);
     }
     w.back_out(C1, unit(1));
     let id = unit(1);
-    let foreign = Request::Commit { id };
+    let foreign = request::Commit { id, failures: None };
     assert_eq!(w.refusal(C2, foreign), ReasonCode::UOW_NOT_AVAILABLE);
     w.disconnect(C1);
     assert!(w.engine.transactions().timed_out().is_empty());
@@ -94,7 +101,7 @@ fn a_consumer_that_hangs_loses_what_it_has_and_one_that_settles_does_not() {
     let held: Vec<_> = (0..4).map(|_| w.get_in("A", unit(1)).1.sequence).collect();
     for sequence in &held[..2] {
         minutes(&mut w, 25);
-        let settle = Request::Settle {
+        let settle = request::Settle {
             of: unit(1),
             messages: vec![*sequence],
             settlement: Settlement::Commit(None),
@@ -108,7 +115,7 @@ fn a_consumer_that_hangs_loses_what_it_has_and_one_that_settles_does_not() {
         wait_until: w.until(600 * MINUTE),
         ..get("FIFO")
     };
-    let waits = w.ask(C1, Request::Get(more));
+    let waits = w.ask(C1, more);
     minutes(&mut w, 36);
     let counts: Vec<u32> = w.browse("A").iter().map(|b| b.backout_count).collect();
     assert_eq!(counts, [1, 0], "the last one was never given to it");
@@ -128,7 +135,7 @@ fn what_is_the_queue_managers_own_is_left_alone_and_a_clock_that_steps_ends_noth
         syncpoint: Some(unit(2)),
         ..get("A")
     };
-    w.answer(C2, Request::Get(get)).1.unwrap();
+    w.answer(C2, get).1.unwrap();
     minutes(&mut w, 100);
     w.begin(C1, unit(1));
     w.get_in("A", unit(1));
@@ -175,13 +182,10 @@ fn a_hung_consumer_loses_exclusive_input_until_the_standby_has_closed_the_queue(
     assert_eq!(w.refusal(C1, again.clone()), ReasonCode::OBJECT_IN_USE);
 
     let option = CloseOption::None;
-    assert!(w.answer(C2, Request::Close { handle, option }).1.is_ok());
+    assert!(w.answer(C2, request::Close { handle, option }).1.is_ok());
     let id = w.ask(C1, again);
     assert_eq!(w.got(id).unwrap().1.backout_count, 1);
-    assert_eq!(
-        w.refusal(C2, Request::Get(get("A"))),
-        ReasonCode::OBJECT_IN_USE
-    );
+    assert_eq!(w.refusal(C2, get("A")), ReasonCode::OBJECT_IN_USE);
     w.disconnect(C1);
     open_exclusive(&mut w, C2);
 }
@@ -197,16 +201,10 @@ fn exclusive_input_lasts_until_the_last_unit_of_work_on_the_queue_has_timed_out(
         minutes(&mut w, 20);
     }
     assert_eq!(w.browse("A").len(), 1, "the first has timed out");
-    assert_eq!(
-        w.refusal(C2, Request::Get(get("A"))),
-        ReasonCode::OBJECT_IN_USE
-    );
+    assert_eq!(w.refusal(C2, get("A")), ReasonCode::OBJECT_IN_USE);
     minutes(&mut w, 16);
     open_exclusive(&mut w, C2);
     // Closing the old handle takes nothing from the standby.
     w.disconnect(C1);
-    assert_eq!(
-        w.refusal(C2, Request::Get(get("A"))),
-        ReasonCode::OBJECT_IN_USE
-    );
+    assert_eq!(w.refusal(C2, get("A")), ReasonCode::OBJECT_IN_USE);
 }

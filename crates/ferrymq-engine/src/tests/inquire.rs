@@ -6,7 +6,10 @@ use ferrymq_types::{AttributeValue, ReasonCode};
 use super::dynamic::with_models;
 use super::handles::NOTHING;
 use super::harness::{C1, C2, World, put, put_np, queue_name};
-use crate::{HandleId, InputUse, Inquired, Limits, ObjectName, OpenOptions, Reply, Request};
+use crate::{
+    Alteration, HandleId, InputUse, Inquired, Limits, ObjectName, OpenOptions, Reply, Request,
+    request,
+};
 
 const INQUIRE: OpenOptions = OpenOptions {
     inquire: true,
@@ -20,12 +23,13 @@ const SET: OpenOptions = OpenOptions {
 };
 
 fn open(queue: &str, options: OpenOptions) -> Request {
-    Request::Open {
+    request::Open {
         selector: None,
         name: ObjectName::local(queue_name(queue)),
         options,
         dynamic_name: Some(String::new()),
     }
+    .into()
 }
 
 fn opened(w: &mut World, queue: &str, options: OpenOptions) -> HandleId {
@@ -40,9 +44,7 @@ fn world() -> World {
 }
 
 fn inquired(w: &mut World, handle: HandleId) -> Inquired {
-    let request = Request::Inquire {
-        handle: Some(handle),
-    };
+    let request = request::Inquire { handle };
     match w.answer(C1, request).1 {
         Ok(Reply::Inquired(inquired)) => inquired,
         other => panic!("{other:?}"),
@@ -50,10 +52,11 @@ fn inquired(w: &mut World, handle: HandleId) -> Inquired {
 }
 
 fn set(handle: HandleId, keyword: &str, value: AttributeValue) -> Request {
-    Request::Set {
+    request::Set {
         handle,
         attributes: [(keyword, value)].into_iter().collect(),
     }
+    .into()
 }
 
 fn number(n: u64) -> AttributeValue {
@@ -114,7 +117,7 @@ fn an_inquiry_answers_for_the_object_that_was_opened() {
         inquired(&mut w, remote).queue.kind(),
         ObjectKind::RemoteQueue
     );
-    let reply = w.answer(C1, Request::Inquire { handle: None }).1;
+    let reply = w.answer(C1, request::InquireQueueManager).1;
     match reply {
         Ok(Reply::InquiredQueueManager(attributes)) => assert_eq!(attributes.name.as_str(), "QM1"),
         other => panic!("{other:?}"),
@@ -125,9 +128,7 @@ fn an_inquiry_answers_for_the_object_that_was_opened() {
 fn inquire_and_set_need_a_handle_that_is_open_for_it() {
     let mut w = world();
     let (inquires, sets) = (opened(&mut w, "A", INQUIRE), opened(&mut w, "A", SET));
-    let inquire = |handle| Request::Inquire {
-        handle: Some(handle),
-    };
+    let inquire = |handle| request::Inquire { handle };
     let put_off = |handle| set(handle, "PUT", word("DISABLED"));
     let not_inquire = ReasonCode::NOT_OPEN_FOR_INQUIRE;
     assert_eq!(w.refusal(C1, inquire(sets)), not_inquire);
@@ -219,11 +220,11 @@ fn each_attribute_is_set_or_refused_with_its_reason() {
         match (w.answer(C1, request).1, expected) {
             // A command made it: it is for a command to change.
             (
-                Ok(Reply::Alter {
+                Ok(Reply::Set(Some(Alteration {
                     name,
                     attributes: given,
                     ..
-                }),
+                }))),
                 None,
             ) => {
                 assert_eq!((name.as_str(), given), (queue, attributes));
@@ -252,11 +253,11 @@ fn a_dynamic_queue_is_set_here_and_at_once() {
         let name = queue.base.name.to_string();
         let waiting = w.ask(
             C1,
-            Request::Get(crate::Get {
+            crate::Get {
                 source: crate::Source::Handle(handle),
                 wait_until: w.until(std::time::Duration::from_secs(9)),
                 ..super::harness::get("ANY")
-            }),
+            },
         );
         w.done(C1, set(handle, "GET", word("DISABLED")));
         let (_, ended) = w.replies.get(&waiting).unwrap();

@@ -14,10 +14,7 @@ use crate::limits::{
     BACKLOG_QUEUES_MAX, HELD_GETS_MAX, INQUIRY_WAIT, PAUSED_SEARCH_WAIT, POLLING_PERIOD,
     PRESENCE_DELAY, PRESENCE_INTERVAL, SHORT_HOLD, SILENT_MEMBER_PAUSE,
 };
-use crate::{
-    Backlogs, ClientRequest, ConsumerFilter, Get, Input, MatchIds, Offer, Readiness, Request,
-    RequestId,
-};
+use crate::{Backlogs, ConsumerFilter, Get, Input, MatchIds, Offer, Readiness, RequestId, request};
 
 const MOMENT: Duration = PRESENCE_INTERVAL.saturating_mul(3);
 
@@ -40,7 +37,7 @@ fn with_backlog() -> Bench {
 
 /// Makes a get, and returns its inquiry.
 fn inquire(bench: &mut Bench, get: Get) -> (RequestId, u64) {
-    let id = bench.w.ask(C2, Request::Get(get));
+    let id = bench.w.ask(C2, get);
     bench.w.pass(PRESENCE_DELAY);
     bench.w.pass(PRESENCE_DELAY);
     let offer = &presence(bench).offers[&queue_name("U")];
@@ -103,10 +100,9 @@ fn a_get_ends_when_each_member_has_answered_it_or_is_down() {
     assert!(is_held(&mut bench, first));
     backlog(&mut bench, "QM3", "U", Some(early));
     assert!(!is_held(&mut bench, first) && is_held(&mut bench, second));
-    bench.w.done(
-        C1,
-        Request::Client(ClientRequest::SetPresence(qmgr_name("QM3"), None)),
-    );
+    bench
+        .w
+        .done(C1, request::SetPresence(qmgr_name("QM3"), None));
     assert!(!is_held(&mut bench, second));
 
     assert!(bench.w.is_empty("U"), "it is announced as a poller");
@@ -128,11 +124,11 @@ fn a_get_is_not_held_if_no_message_can_come() {
         },
         |bench| {
             suspend(bench, "QM1");
-            bench.w.done(C2, Request::Client(ClientRequest::Leaving));
+            bench.w.done(C2, request::Leaving);
         },
         |bench| {
             for _ in 0..HELD_GETS_MAX {
-                bench.w.ask(C1, Request::Get(get("U")));
+                bench.w.ask(C1, get("U"));
             }
         },
     ];
@@ -150,7 +146,7 @@ fn a_consumer_with_unacknowledged_messages_is_held_unless_it_has_its_reply() {
         let mut next = consume(&mut bench, PREFETCH);
         bench.w.put(put("U", "x"));
         (next.wait_until, next.matching.correlation_id) = (None, by_id.then(|| correlation(1)));
-        let id = bench.w.ask(C2, Request::Get(next));
+        let id = bench.w.ask(C2, next);
         assert_eq!(is_held(&mut bench, id), !by_id);
     }
 }
@@ -161,10 +157,10 @@ fn a_silent_member_delays_one_get_and_no_long_wait() {
     for wait_until in [bench.w.until(INQUIRY_WAIT), None] {
         let id = bench.w.ask(
             C2,
-            Request::Get(Get {
+            Get {
                 wait_until,
                 ..get("U")
-            }),
+            },
         );
         pass(&mut bench, INQUIRY_WAIT.saturating_sub(2 * MOMENT));
         assert!(is_held(&mut bench, id));
@@ -192,13 +188,11 @@ fn a_deadline_ends_a_hold_or_prevents_it() {
             wait_until: bench.w.until(wait),
             ..get("U")
         };
-        let other = bench.w.ask(C1, Request::Get(get("U")));
-        let id = bench.w.ask(C2, Request::Get(request));
-        bench
-            .w
-            .done(C2, Request::Client(ClientRequest::EndInquiries));
+        let other = bench.w.ask(C1, get("U"));
+        let id = bench.w.ask(C2, request);
+        bench.w.done(C2, request::EndInquiries);
         assert!(!is_held(&mut bench, id) && is_held(&mut bench, other));
-        let next = bench.w.ask(C2, Request::Get(get("U")));
+        let next = bench.w.ask(C2, get("U"));
         assert!(is_held(&mut bench, next), "nobody has answered");
     }
 }
@@ -207,15 +201,13 @@ fn a_deadline_ends_a_hold_or_prevents_it() {
 fn regression_a_client_that_expects_no_hold_is_held_only_briefly() {
     for wait in [Duration::ZERO, POLLING_PERIOD] {
         let mut bench = with_backlog();
-        bench
-            .w
-            .done(C2, Request::Client(ClientRequest::ShortenHolds));
+        bench.w.done(C2, request::ShortenHolds);
         let request = Get {
             wait_until: bench.w.until(wait),
             ..get("U")
         };
-        let other = bench.w.ask(C1, Request::Get(request.clone()));
-        let id = bench.w.ask(C2, Request::Get(request));
+        let other = bench.w.ask(C1, request.clone());
+        let id = bench.w.ask(C2, request);
         pass(&mut bench, (wait + SHORT_HOLD).saturating_sub(2 * MOMENT));
         assert!(is_held(&mut bench, id));
         assert!(!is_held(&mut bench, id) && is_held(&mut bench, other));
@@ -325,10 +317,10 @@ fn regression_an_answer_waits_for_a_share_of_messages_that_another_get_has_just_
         wait_until: bench.w.until(INQUIRY_WAIT),
         ..open(&mut bench)
     };
-    bench.w.ask(C2, Request::Get(waiting.clone()));
+    bench.w.ask(C2, waiting.clone());
     pass(&mut bench, MOMENT);
     (0..5).for_each(|_| arrive(&mut bench, put("U", "x")));
-    bench.w.ask(C2, Request::Get(waiting));
+    bench.w.ask(C2, waiting);
     let any = ConsumerFilter::default;
     let offer = Offer {
         room: 100,

@@ -3,7 +3,7 @@
 use ferrymq_types::{ReasonCode, Sequence};
 
 use super::harness::{C1, World, get, put, queue_name, unit};
-use crate::{Get, Got, Input, Many, Reply, Request, RequestId, Settlement};
+use crate::{Get, Got, Input, Many, Reply, Request, RequestId, Settlement, request};
 
 /// Queue B with this threshold and ten messages, "0" to "9".
 fn ten_messages(mut w: World, threshold: u32) -> World {
@@ -58,12 +58,12 @@ fn prefetch(w: &mut World, number: u8) -> RequestId {
     let wait_until = w.until(std::time::Duration::from_secs(60));
     w.ask(
         C1,
-        Request::Get(Get {
+        Get {
             many,
             wait_until,
             syncpoint: Some(unit(number)),
             ..get("B")
-        }),
+        },
     )
 }
 
@@ -155,7 +155,7 @@ fn a_consumer_gets_the_next_message_when_the_transaction_that_its_suspect_joined
     assert_eq!(messages.len(), 1);
     w.done(
         C1,
-        Request::Settle {
+        request::Settle {
             of: unit(2),
             messages,
             settlement: Settlement::Join(unit(3)),
@@ -179,8 +179,5 @@ fn a_get_does_not_wait_for_a_message_that_isolation_withholds() {
         wait_until,
         ..get("B")
     };
-    assert_eq!(
-        w.refusal(C1, Request::Get(waiting)),
-        ReasonCode::NO_MSG_AVAILABLE
-    );
+    assert_eq!(w.refusal(C1, waiting), ReasonCode::NO_MSG_AVAILABLE);
 }

@@ -9,7 +9,7 @@ use super::harness::{C1, C2, World, get, put, queue_name, unit};
 use crate::limits::MARKS_STEP_MAX;
 use crate::{
     Browse, BrowseStep, CloseOption, ConnectionId, Get, HandleId, MarkOptions, MatchIds,
-    OpenOptions, Reply, Request, RequestId,
+    OpenOptions, Reply, Request, RequestId, request,
 };
 
 const CO_OPERATIVE: OpenOptions = OpenOptions {
@@ -61,7 +61,7 @@ fn look(
     marks: MarkOptions,
 ) -> Result<String, ReasonCode> {
     let browse = with_marks(BrowseStep::FirstOf(handle), marks);
-    let id = w.ask(connection, Request::Browse(browse));
+    let id = w.ask(connection, browse);
     text_of(w, id).expect("an answer")
 }
 
@@ -131,10 +131,10 @@ fn a_mark_goes_with_its_handle_with_the_message_and_when_it_is_taken_away() {
                 w.begin(C2, unit(1));
                 let id = w.ask(
                     C2,
-                    Request::Get(Get {
+                    Get {
                         syncpoint: Some(unit(1)),
                         ..get("A")
-                    }),
+                    },
                 );
                 assert!(w.got(id).is_some());
                 w.back_out(C2, unit(1));
@@ -148,7 +148,7 @@ fn a_mark_goes_with_its_handle_with_the_message_and_when_it_is_taken_away() {
                 let other = opened(w, C2, "A", CO_OPERATIVE);
                 let option = CloseOption::None;
                 let handle = other;
-                w.done(C2, Request::Close { handle, option });
+                w.done(C2, request::Close { handle, option });
             },
             FOR_ALL,
             false,
@@ -173,7 +173,7 @@ fn a_mark_goes_with_its_handle_with_the_message_and_when_it_is_taken_away() {
         let found = look(&mut w, C1, handle, marks).is_ok();
         assert_eq!(found, goes, "{what}");
         let option = CloseOption::None;
-        w.done(C1, Request::Close { handle, option });
+        w.done(C1, request::Close { handle, option });
         let queue = w.engine.queue_id(&queue_name("A")).unwrap();
         assert!(
             w.engine.queues().get(queue).unwrap().marks().is_none(),
@@ -223,7 +223,7 @@ fn marks_that_exclude_each_other_or_need_a_handle_are_2046_and_a_second_one_2200
     ];
     assert_eq!(look(&mut w, C1, shares, NOTHING).as_deref(), Ok("1"));
     for (what, browse) in wrong {
-        let reason = w.refusal(C1, Request::Browse(browse));
+        let reason = w.refusal(C1, browse);
         assert_eq!(reason, ReasonCode::OPTIONS_ERROR, "{what}");
     }
     let mark_for_all = only(|m| m.mark_for_all = true);
@@ -232,7 +232,7 @@ fn marks_that_exclude_each_other_or_need_a_handle_are_2046_and_a_second_one_2200
         look(&mut w, C1, shares, mark_for_all),
         Err(ReasonCode::MSG_MARKED_BROWSE_CO_OP)
     );
-    let without_browse = Request::Open {
+    let without_browse = request::Open {
         name: crate::ObjectName::local(queue_name("A")),
         options: OpenOptions {
             browse: false,
@@ -260,7 +260,7 @@ fn a_browse_that_waits_for_an_unmarked_message_has_one_when_a_mark_goes() {
             wait_until: w.until(Duration::from_secs(60)),
             ..with_marks(BrowseStep::FirstOf(two), marks)
         };
-        let id = w.ask(C2, Request::Browse(waits.clone()));
+        let id = w.ask(C2, waits.clone());
         assert_eq!(text_of(&w, id), None);
         w.pass(Duration::from_millis(2_001));
         if interval.is_some() {
@@ -283,7 +283,7 @@ fn a_browse_that_waits_for_an_unmarked_message_has_one_when_a_mark_goes() {
             },
             ..with_marks(BrowseStep::FirstOf(one), unmark_for_all)
         };
-        let unmarked = w.ask(C1, Request::Browse(browse));
+        let unmarked = w.ask(C1, browse);
         assert_eq!(text_of(&w, unmarked), Some(Ok("2".to_owned())));
         assert_eq!(text_of(&w, id), Some(Ok("2".to_owned())));
     }
@@ -314,10 +314,7 @@ fn many_marked_messages_are_passed_over_in_steps() {
         assert_eq!(text_of(&w, id(number)), Some(Ok(number.to_string())));
     }
     w.put(put("A", "last"));
-    let id = w.ask(
-        C1,
-        Request::Browse(with_marks(BrowseStep::FirstOf(handle), FOR_HANDLE)),
-    );
+    let id = w.ask(C1, with_marks(BrowseStep::FirstOf(handle), FOR_HANDLE));
     let mut steps = 0;
     while text_of(&w, id).is_none() {
         assert!(w.engine.next_tick().is_some_and(|due| due <= w.now));

@@ -13,8 +13,8 @@ use super::redistribution::bench;
 use super::uniform_flow::announce;
 use crate::limits::{PRESENCE_INTERVAL, SELECTION_ROWS_MAX};
 use crate::{
-    ChannelHealth, ClientRequest, ConsumerFilter, Get, Input, Offer, Presence, Readiness, Reply,
-    Request, Source, count_work,
+    ChannelHealth, ConsumerFilter, Get, Input, Offer, Presence, Readiness, Reply, Source,
+    count_work, request,
 };
 
 const QUEUES: usize = 80;
@@ -78,8 +78,8 @@ impl Large {
         let presence = Arc::new(presence);
         for n in 2..=members {
             let member = qmgr_name(&format!("QM{n}"));
-            let request = ClientRequest::SetPresence(member, Some(Arc::clone(&presence)));
-            large.bench.w.done(C1, Request::Client(request));
+            let request = request::SetPresence(member, Some(Arc::clone(&presence)));
+            large.bench.w.done(C1, request);
         }
         large.run();
         large.largest = 0;

@@ -5,23 +5,23 @@ use std::time::Duration;
 use ferrymq_types::Sequence;
 
 use super::harness::{C1, World, get, put, unit};
-use crate::{ClientRequest, Get, Input, Many, Reply, Request, RequestId, Settlement};
+use crate::{Get, Input, Many, Reply, RequestId, Settlement, request};
 
 /// Begins unit of work `number` as a prefetch, and asks for all of `queue`.
 pub(super) fn prefetch(w: &mut World, queue: &str, number: u8) -> RequestId {
     let id = unit(number);
-    w.done(C1, Request::Client(ClientRequest::BeginPrefetch { id }));
+    w.done(C1, request::BeginPrefetch { id });
     fetch(w, queue, number)
 }
 
 /// Begins unit of work `number` for a JMS consumer.
 pub(super) fn jms(w: &mut World, number: u8, is_transacted: bool) {
-    let begin = ClientRequest::BeginJmsPrefetch {
+    let begin = request::BeginJmsPrefetch {
         id: unit(number),
         is_transacted,
         shares_keys_with: None,
     };
-    w.done(C1, Request::Client(begin));
+    w.done(C1, begin);
 }
 
 pub(super) fn fetch(w: &mut World, queue: &str, number: u8) -> RequestId {
@@ -34,7 +34,7 @@ pub(super) fn fetch(w: &mut World, queue: &str, number: u8) -> RequestId {
         syncpoint: Some(unit(number)),
         ..get(queue)
     };
-    w.ask(C1, Request::Get(get))
+    w.ask(C1, get)
 }
 
 pub(super) fn fetched(w: &World, request: RequestId) -> Vec<Sequence> {
@@ -46,7 +46,7 @@ pub(super) fn fetched(w: &World, request: RequestId) -> Vec<Sequence> {
 }
 
 pub(super) fn settle(w: &mut World, number: u8, message: Sequence, settlement: Settlement) {
-    let settle = Request::Settle {
+    let settle = request::Settle {
         of: unit(number),
         messages: vec![message],
         settlement,
@@ -65,12 +65,12 @@ fn three_messages(threshold: u32) -> World {
 }
 
 fn return_all(w: &mut World, number: u8, perhaps_shown: bool) {
-    let request = ClientRequest::ReturnDeliveries {
+    let request = request::ReturnDeliveries {
         of: unit(number),
         messages: None,
         perhaps_shown,
     };
-    w.done(C1, Request::Client(request));
+    w.done(C1, request);
 }
 
 fn counts(w: &mut World) -> Vec<u32> {

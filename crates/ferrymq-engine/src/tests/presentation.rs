@@ -4,7 +4,7 @@ use ferrymq_objects::{PropertyControl, Queue};
 use ferrymq_types::{Properties, Property, PropertyValue, ReasonCode, rfh2};
 
 use super::harness::{C1, World, alias, get, put, queue_name};
-use crate::{Browse, BrowseStep, Get, Presentation, PropertyOption, Put, Reply, Request, Source};
+use crate::{Browse, BrowseStep, Get, Presentation, PropertyOption, Put, Reply, Source};
 
 fn with(names: &[&str]) -> Put {
     let mut put = put("A", "data");
@@ -63,7 +63,7 @@ fn each_option_presents_properties_as_it_says_on_a_queue_of_each_property_contro
                     properties: option,
                     ..Browse::of(BrowseStep::First(queue_name("A")))
                 };
-                let (_, reply) = w.answer(C1, Request::Browse(browse));
+                let (_, reply) = w.answer(C1, browse);
                 let Ok(Reply::Browsed(browsed)) = reply else {
                     panic!("{what}: {reply:?}");
                 };

@@ -7,16 +7,16 @@ use super::cluster::{Bench, text};
 use super::dynamic::with_models;
 use super::harness::{C1, C2, World, alias, get, named, put_np, qmgr_name, queue_name, unit};
 use crate::{
-    Browse, BrowseStep, ClientRequest, CloseOption, ConnectionId, Context, Event, Input, InputUse,
+    Browse, BrowseStep, CloseOption, ConnectionId, Context, Event, FailedCalls, Input, InputUse,
     JmsSubscription, Limits, Object, ObjectName, OpenOptions, Opened, Put, Reply, Request,
-    TEMPORARY_TOPIC_PREFIX, TopicName,
+    TEMPORARY_TOPIC_PREFIX, TopicName, request,
 };
 
 /// Another connection of the user of `C1`.
 const SAME_USER: ConnectionId = ConnectionId(3);
 
-pub(super) fn tell(w: &mut World, connection: ConnectionId, request: ClientRequest) {
-    w.done(connection, Request::Client(request));
+pub(super) fn tell(w: &mut World, connection: ConnectionId, request: impl Into<Request>) {
+    w.done(connection, request);
 }
 
 pub(super) fn connect(w: &mut World, connection: ConnectionId, user: &str) {
@@ -28,7 +28,7 @@ pub(super) fn connect(w: &mut World, connection: ConnectionId, user: &str) {
     tell(
         w,
         connection,
-        ClientRequest::RunAs {
+        request::RunAs {
             user,
             administrator: false,
         },
@@ -40,7 +40,7 @@ fn connect_all(w: &mut World, jms: &[ConnectionId]) {
         connect(w, connection, user);
     }
     for connection in jms {
-        tell(w, *connection, ClientRequest::SetClientId(String::new()));
+        tell(w, *connection, request::SetClientId(String::new()));
     }
 }
 
@@ -53,12 +53,13 @@ fn world(jms: &[ConnectionId]) -> World {
 fn open(queue: &str, dynamic_name: &str, choose: fn(&mut OpenOptions)) -> Request {
     let mut options = OpenOptions::default();
     choose(&mut options);
-    Request::Open {
+    request::Open {
         name: ObjectName::local(queue_name(queue)),
         options,
         dynamic_name: Some(dynamic_name.to_owned()),
         selector: None,
     }
+    .into()
 }
 
 fn output(w: &mut World, connection: ConnectionId, queue: &str, dynamic_name: &str) -> Opened {
@@ -72,7 +73,7 @@ fn output(w: &mut World, connection: ConnectionId, queue: &str, dynamic_name: &s
 }
 
 /// 0 if the request is admitted.
-fn reason(w: &mut World, connection: ConnectionId, request: Request) -> u32 {
+fn reason(w: &mut World, connection: ConnectionId, request: impl Into<Request>) -> u32 {
     let failure = w.answer(connection, request).1.err();
     let refusal = failure.filter(|it| it.reason != ReasonCode::NO_MSG_AVAILABLE);
     refusal.map_or(0, |it| it.reason.get())
@@ -94,13 +95,7 @@ fn subscribe(w: &mut World, connection: ConnectionId, topic: &str, durable: bool
     let mut wanted = Box::<JmsSubscription>::default();
     (wanted.topic.string, wanted.durable) = (topic.to_owned(), durable);
     wanted.name = durable.then(|| "shop:name".to_owned());
-    match w
-        .answer(
-            connection,
-            Request::Client(ClientRequest::AttachSubscription(wanted)),
-        )
-        .1
-    {
+    match w.answer(connection, request::AttachSubscription(wanted)).1 {
         Ok(Reply::Subscribed(subscribed)) => subscribed.destination,
         other => panic!("{other:?}"),
     }
@@ -140,10 +135,10 @@ fn regression_a_jms_temporary_queue_is_closed_to_others_also_through_an_alias() 
                 panic!("{queue} is not open");
             };
             let option = CloseOption::DeletePurge;
-            assert_eq!(reason(&mut w, C2, Request::Close { handle, option }), other);
+            assert_eq!(reason(&mut w, C2, request::Close { handle, option }), other);
             continue;
         }
-        tell(&mut w, C2, ClientRequest::AllowInspection);
+        tell(&mut w, C2, request::AllowInspection);
         assert_eq!(access(&mut w, C2, &queue), [0, 0, other, other, other]);
     }
 }
@@ -177,10 +172,7 @@ fn regression_no_wildcard_matches_a_temporary_topic() {
     assert_eq!(access(&mut w, SAME_USER, &own), [2085; 5]);
     assert_eq!(w.get_text(&own), "reply");
     for queue in others {
-        assert_eq!(
-            w.refusal(C2, Request::Get(get(&queue))),
-            ReasonCode::NO_MSG_AVAILABLE
-        );
+        assert_eq!(w.refusal(C2, get(&queue)), ReasonCode::NO_MSG_AVAILABLE);
     }
 }
 
@@ -205,10 +197,9 @@ fn regression_a_late_reply_is_discarded_if_either_side_uses_jms() {
         tell(
             &mut w,
             C2,
-            ClientRequest::Commit {
+            request::Commit {
                 id: unit(1),
-                failures_seen: 0,
-                failures_outside: 0,
+                failures: Some(FailedCalls::default()),
             },
         );
         assert!(w.has_event(|event| matches!(event, Event::Accounted(entry)
@@ -339,7 +330,7 @@ fn regression_a_subscription_takes_a_long_selector_and_stores_it() {
         (wanted.topic.string, wanted.durable) = ("prices".to_owned(), durable);
         wanted.name = durable.then(|| "shop:name".to_owned());
         wanted.selector = format!("region = '{}'", "x".repeat(20_000));
-        let attach = || Request::Client(ClientRequest::AttachSubscription(wanted.clone()));
+        let attach = || request::AttachSubscription(wanted.clone());
         assert_eq!(reason(&mut w, C1, attach()), 0);
         if durable {
             w.crash();

@@ -16,7 +16,7 @@ use super::{redistribution, triggers};
 use crate::limits::PURGE_PAGE;
 use crate::{
     CloseOption, Closing, Event, Get, Input, Limits, Put, PutAdmission, Readiness, Reply, Request,
-    RequestId, count_work,
+    RequestId, count_work, request,
 };
 
 pub(super) const DEEP: usize = 4 * PURGE_PAGE + 7;
@@ -39,18 +39,20 @@ const REMOVALS: [Removal; 5] = [
 ];
 
 pub(super) fn clear(queue: &str) -> Request {
-    Request::Clear {
+    request::Clear {
         queue: queue_name(queue),
         who: "operator".into(),
     }
+    .into()
 }
 
 fn delete(queue: &str) -> Request {
-    Request::CloseQueue {
+    request::CloseQueue {
         queue: queue_name(queue),
         closing: Closing::Deletion { purge: true },
         who: "operator".into(),
     }
+    .into()
 }
 
 /// A world with the queue to remove, and the request that does it.
@@ -64,12 +66,12 @@ fn prepare(removal: Removal) -> (World, &'static str, Request) {
         Removal::CloseTemporary => ("TEMP", CloseOption::None),
     };
     let (handle, _) = made(&mut w, C1, model, "D");
-    let close = Request::Close { handle, option };
+    let close = request::Close { handle, option };
     if removal == Removal::DeleteDynamic {
         w.done(C1, close);
         return (w, "D", delete("D"));
     }
-    (w, "D", close)
+    (w, "D", close.into())
 }
 
 /// Puts in one step and one write set, because the world checks every message after each.
@@ -257,7 +259,7 @@ fn regression_a_begun_purge_resumes_after_every_write_set() {
         let old = 2 * PURGE_PAGE + 7;
         fill(&mut w, old, || put(queue, "old"));
         let (before, rows) = (w.rows.position.get(), w.rows.queues.clone());
-        let reopen = || Request::ReopenQueue {
+        let reopen = || request::ReopenQueue {
             queue: queue_name(queue),
         };
         w.ask(C1, request);
@@ -339,7 +341,7 @@ fn u15_a_repeated_deletion_joins_the_purge_and_a_reopened_queue_is_not_reported_
         assert_eq!(w.put_refused(put("A", "new")), ReasonCode::Q_DELETED);
         if reopens {
             let queue = queue_name("A");
-            w.done(C1, Request::ReopenQueue { queue });
+            w.done(C1, request::ReopenQueue { queue });
             w.put(put("A", "new"));
         }
         finish(&mut w);
@@ -426,7 +428,7 @@ fn a_mark_is_no_attribute_of_its_queue() {
         ("PURGEBY", AttributeValue::text("eve")),
         ("DESCR", AttributeValue::text("")),
     ] {
-        let alter = Request::AlterQueue {
+        let alter = request::AlterQueue {
             queue: queue_name(queue),
             attributes: [(keyword, value)].into_iter().collect(),
         };

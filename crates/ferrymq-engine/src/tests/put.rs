@@ -13,7 +13,7 @@ use super::harness::{
     C1, C2, World, correlation, definitions, get, local, message_id, put, put_np, qmgr_name,
     queue_name, unit,
 };
-use crate::{Context, Event, Input, Limits, OUTCOME_KEPT, Object, ObjectName, Put, Request};
+use crate::{Context, Event, Input, Limits, OUTCOME_KEPT, Object, ObjectName, Put, request};
 
 #[test]
 fn a_put_answers_with_its_names_and_waits_for_its_write_set() {
@@ -400,9 +400,12 @@ fn tokens_and_units_of_work_do_not_share_ids() {
     };
     assert_eq!(w.put_refused(with_token(1)), ReasonCode::UOW_NOT_AVAILABLE);
     w.put(with_token(2));
-    let begin = Request::Begin { id: unit(2) };
+    let begin = request::Begin { id: unit(2) };
     assert_eq!(w.refusal(C2, begin), ReasonCode::UOW_NOT_AVAILABLE);
-    let commit = Request::Commit { id: unit(2) };
+    let commit = request::Commit {
+        id: unit(2),
+        failures: None,
+    };
     assert_eq!(w.refusal(C2, commit), ReasonCode::UOW_NOT_AVAILABLE);
     w.commit(C1, unit(1));
     assert_eq!(w.put_refused(with_token(1)), ReasonCode::UOW_NOT_AVAILABLE);

@@ -6,7 +6,7 @@ use ferrymq_types::UnitOfWorkId;
 
 use super::harness::{C1, World, definitions, put};
 use super::private_queues::{connect, tell};
-use crate::{ClientReply, ClientRequest, ConnectionId, Limits, OUTCOME_KEPT, Put, Reply, Request};
+use crate::{ConnectionId, Limits, OUTCOME_KEPT, Put, Reply, request};
 
 const LIMIT: usize = 32;
 
@@ -25,19 +25,16 @@ fn send(w: &mut World, connection: ConnectionId, queue: &str, token: u64) {
     w.pass(Duration::from_millis(10));
     w.done_put(
         connection,
-        Request::Put(Box::new(Put {
+        Put {
             token,
             ..put(queue, "x")
-        })),
+        },
     );
 }
 
 fn window(w: &mut World) -> Duration {
-    match w
-        .answer(C1, Request::Client(ClientRequest::OutcomeWindow))
-        .1
-    {
-        Ok(Reply::Client(ClientReply::OutcomeWindow(window))) => window,
+    match w.answer(C1, request::OutcomeWindow).1 {
+        Ok(Reply::OutcomeWindow(window)) => window,
         other => panic!("{other:?}"),
     }
 }
@@ -60,7 +57,7 @@ fn regression_tokens_outlast_other_producers_and_restarts() {
                 connect(&mut w, connection, user);
                 send(&mut w, connection, queue, token);
                 if closes {
-                    tell(&mut w, connection, ClientRequest::Closing);
+                    tell(&mut w, connection, request::OrderlyClose);
                 }
             }
             let depth = w.depth("A");

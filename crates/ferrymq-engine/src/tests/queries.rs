@@ -4,10 +4,10 @@ use ferrymq_objects::Queue;
 
 use super::harness::{C1, C2, World, definitions, local, put, queue_name, unit};
 use crate::work::Page;
-use crate::{Failure, Input, Limits, Put, Reply, Request, RequestId};
+use crate::{Failure, Input, Limits, Put, Reply, Request, RequestId, request};
 
 impl World {
-    pub(super) fn query(&mut self, request: Request) -> Result<Reply, Failure> {
+    pub(super) fn query(&mut self, request: impl Into<Request>) -> Result<Reply, Failure> {
         let id = self.ask(C1, request);
         self.finish_query(id)
     }
@@ -34,9 +34,10 @@ fn world() -> World {
 }
 
 fn statistics() -> Request {
-    Request::QueueStatistics {
+    request::QueueStatistics {
         beginning: String::new(),
     }
+    .into()
 }
 
 #[test]
@@ -47,7 +48,7 @@ fn statistics_show_a_message_that_moves_to_an_earlier_page() {
     w.get_text("Z");
     w.put(put("A", "x"));
     // Another query must not take the news for itself.
-    w.answer(C1, Request::OpenQueues).1.unwrap();
+    w.answer(C1, request::OpenQueues).1.unwrap();
     let Ok(Reply::Queues(found)) = w.finish_query(id) else {
         panic!("no statistics");
     };
@@ -82,8 +83,8 @@ fn searches_pass_pages_of_empty_queues_and_uncommitted_messages() {
     let message_id = got.message.descriptor.message_id;
     let (after, limit) = (None, 5);
     for request in [
-        Request::Dump { after, limit },
-        Request::FindDead { message_id },
+        Request::from(request::Dump { after, limit }),
+        request::FindDead { message_id }.into(),
     ] {
         let Ok(Reply::Dump(found)) = w.query(request) else {
             panic!("no messages");

@@ -9,7 +9,9 @@ use ferrymq_types::{
 };
 
 use super::harness::{World, definitions, get, put, queue_name};
-use crate::{Browse, BrowseStep, ConnectionId, Get, Got, Limits, Put, Reply, Request, RequestId};
+use crate::{
+    Browse, BrowseStep, ConnectionId, Get, Got, Limits, Put, Reply, Request, RequestId, request,
+};
 
 const SEEDS: u64 = 120;
 const STEPS: u64 = 150;
@@ -169,7 +171,8 @@ impl Oracle {
         n
     }
 
-    fn ask(&mut self, connection: ConnectionId, asked: Asked, request: Request) {
+    fn ask(&mut self, connection: ConnectionId, asked: Asked, request: impl Into<Request>) {
+        let request = request.into();
         // The request's number is known before its answer comes.
         let id = RequestId(self.w.next_request);
         self.asked.insert(id, (connection, asked));
@@ -185,12 +188,15 @@ impl Oracle {
             40..60 => self.get(connection),
             60..68 => {
                 let n = self.open_unit(connection);
-                let request = Request::Commit { id: unit_id(n) };
+                let request = request::Commit {
+                    id: unit_id(n),
+                    failures: None,
+                };
                 self.ask(connection, Asked::Commit(n), request);
             }
             68..76 => {
                 let n = self.open_unit(connection);
-                let request = Request::BackOut {
+                let request = request::BackOut {
                     id: unit_id(n),
                     cause: None,
                 };
@@ -247,7 +253,7 @@ impl Oracle {
         if let Some(n) = unit {
             self.units.get_mut(&n).unwrap().puts.push(index);
         }
-        self.ask(connection, Asked::Put(index), Request::Put(Box::new(p)));
+        self.ask(connection, Asked::Put(index), p);
     }
 
     fn get(&mut self, connection: ConnectionId) {
@@ -259,7 +265,7 @@ impl Oracle {
             wait_until: wait.then(|| self.w.until(Duration::from_secs(3)).unwrap()),
             ..get(queue)
         };
-        self.ask(connection, Asked::Get(unit), Request::Get(request));
+        self.ask(connection, Asked::Get(unit), request);
     }
 
     /// Looks at a message, or waits for one; what waits is judged by the harness.
@@ -269,7 +275,7 @@ impl Oracle {
             wait_until: self.w.until(Duration::from_secs(3)),
             ..Browse::of(BrowseStep::First(queue))
         };
-        self.w.ask(connection, Request::Browse(browse));
+        self.w.ask(connection, browse);
         self.take_answers();
     }
 
@@ -454,7 +460,7 @@ impl Oracle {
 
     /// The answer to a commit was lost: the outcome says all or none (invariant A2).
     fn resolve(&mut self, n: u64) {
-        let request = Request::GetUnitOfWork { id: unit_id(n) };
+        let request = request::GetUnitOfWork { id: unit_id(n) };
         match self.w.answer(ConnectionId(0), request).1 {
             Ok(Reply::UnitOfWork(Some(row))) => {
                 assert_eq!(row.outcome, UnitOfWorkOutcome::Committed);
@@ -490,9 +496,7 @@ impl Oracle {
         assert_eq!(browse(&mut self.w), before);
         let mut left: BTreeMap<usize, usize> = BTreeMap::new();
         // What failed before its time was over is dead, not expired.
-        while let (_, Ok(Reply::Got(got))) =
-            self.w.answer(ConnectionId(1), Request::Get(get("DLQ")))
-        {
+        while let (_, Ok(Reply::Got(got))) = self.w.answer(ConnectionId(1), get("DLQ")) {
             let descriptor = &got.message.descriptor;
             let failure = descriptor.failure.as_ref().unwrap();
             let reason = failure.current.as_ref().unwrap().reason;
@@ -502,9 +506,7 @@ impl Oracle {
         }
         for queue in ["A", "B", "BO", "FIFO"] {
             let mut last = None;
-            while let (_, Ok(Reply::Got(got))) =
-                self.w.answer(ConnectionId(1), Request::Get(get(queue)))
-            {
+            while let (_, Ok(Reply::Got(got))) = self.w.answer(ConnectionId(1), get(queue)) {
                 let index = index_of(&got);
                 *left.entry(index).or_default() += 1;
                 let known = &self.known[index];

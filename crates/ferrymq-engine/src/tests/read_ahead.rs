@@ -24,7 +24,7 @@ fn deep(messages: u64) -> World {
 /// Gets without reading what is asked to be read ahead.
 fn get_only(w: &mut World) -> String {
     w.reads = false;
-    let id = w.ask(super::harness::C1, crate::Request::Get(get("A")));
+    let id = w.ask(super::harness::C1, get("A"));
     while !w.fetches.is_empty() {
         w.read();
     }
@@ -38,7 +38,7 @@ fn a_deep_queue_is_read_before_gets_ask_for_it() {
     let mut fetched = 0;
     for n in 0..1_000 {
         w.reads = false;
-        let id = w.ask(super::harness::C1, crate::Request::Get(get("A")));
+        let id = w.ask(super::harness::C1, get("A"));
         fetched += w.fetches.len();
         while !w.fetches.is_empty() {
             w.read();
@@ -196,7 +196,7 @@ fn reading_ahead_begins_anew_where_others_came_in_front() {
     // Numbers go on behind the block that was reserved with the first.
     assert_eq!(sequences[0], Sequence::new(COUNTER_BLOCK + 3));
     w.read_ahead();
-    let id = w.ask(super::harness::C1, crate::Request::Get(get("A")));
+    let id = w.ask(super::harness::C1, get("A"));
     assert!(
         w.fetches.is_empty() && w.got(id).is_some(),
         "it was read ahead"

@@ -14,10 +14,7 @@ use super::sender::MCA;
 use super::uniform_flow::put_at;
 use crate::limits::{MOVE_STALL, PRESENCE_INTERVAL, SELECTION_ROWS_MAX};
 use crate::work::Page;
-use crate::{
-    ChannelHealth, ClientReply, ClientRequest, ConsumerFilter, MatchIds, Offer, Presence,
-    Readiness, Reply, Request,
-};
+use crate::{ChannelHealth, ConsumerFilter, MatchIds, Offer, Presence, Readiness, Reply, request};
 
 /// Every row has to be read from the store.
 fn uncached() -> Bench {
@@ -81,11 +78,9 @@ fn regression_a_recalled_message_returns_to_its_place_and_is_reported_to_an_oper
                 .is_empty()
         );
         for (position, count) in [(last, 1), (Sequence::new(last.get() + 1), 0)] {
-            let request = ClientRequest::ArrivedAfter(position, vec![queue_name("U")]);
-            let reply = bench.w.answer(C1, Request::Client(request)).1;
-            assert!(
-                matches!(reply, Ok(Reply::Client(ClientReply::Queues(it))) if it.len() == count)
-            );
+            let request = request::ArrivedAfter(position, vec![queue_name("U")]);
+            let reply = bench.w.answer(C1, request).1;
+            assert!(matches!(reply, Ok(Reply::QueueNames(it)) if it.len() == count));
         }
     }
 }
@@ -121,12 +116,12 @@ fn a_channel_that_waits_for_a_recall_goes_on_with_the_other_messages() {
     let mut bench = half_recalled();
     bench.w.put(put_at("QM2"));
     assert_eq!(bench.waiting(), [11, 0, 0]);
-    let open = Request::OpenSender {
+    let open = request::OpenSender {
         channel: channel_name("TO.QM2"),
         transmission_queue: queue_name(&transmission_queue("QM2")),
     };
     bench.w.answer(MCA, open).1.unwrap();
-    let next = Request::SenderGet {
+    let next = request::SenderGet {
         channel: channel_name("TO.QM2"),
         messages_max: 50,
         bytes_max: 1_000_000,
@@ -137,7 +132,7 @@ fn a_channel_that_waits_for_a_recall_goes_on_with_the_other_messages() {
     bench.w.reads = true;
     bench.w.pass(Duration::ZERO);
     let reply = &bench.w.replies[&id].1;
-    assert!(matches!(reply, Ok(Reply::Transmissions { messages, .. }) if messages.len() == 1));
+    assert!(matches!(reply, Ok(Reply::Transmissions(messages, _)) if messages.len() == 1));
 }
 
 #[test]
@@ -186,8 +181,8 @@ fn a_member_that_returns_gets_no_new_message_before_the_page_with_its_offer() {
         let filter = ConsumerFilter::new(MatchIds::default(), Some(by_encoding(encoding)));
         let offer = presence.offers.entry(queue_name("U")).or_default();
         (offer.room, offer.consumers) = (10, [(filter, Readiness::Waiting)].into());
-        let request = ClientRequest::SetPresence(qmgr_name(member), Some(Arc::new(presence)));
-        bench.w.done(C1, Request::Client(request));
+        let request = request::SetPresence(qmgr_name(member), Some(Arc::new(presence)));
+        bench.w.done(C1, request);
     };
     let mut bench = bench();
     set_health(&mut bench.w, ChannelHealth::Retrying);

@@ -3,19 +3,20 @@
 use ferrymq_types::{QueueManagerId, ReasonCode};
 
 use super::harness::{World, channel_name, put, put_np, qmgr_name, unit};
-use crate::{ConnectionId, Put, ReceiverState, Reply, Request, SenderClaim};
+use crate::{ConnectionId, Put, ReceiverState, Reply, Request, SenderClaim, request};
 
 const OLD: ConnectionId = ConnectionId(21);
 const NEW: ConnectionId = ConnectionId(22);
 
 fn bind(generation: u64) -> Request {
-    Request::OpenReceiver {
+    request::OpenReceiver {
         channel: channel_name("QM0.TO.QM1"),
         sender: QueueManagerId::new([9; 16]),
         sender_name: qmgr_name("QM0"),
         generation,
         claim: SenderClaim::default(),
     }
+    .into()
 }
 
 fn open(w: &mut World, connection: ConnectionId, generation: u64) -> ReceiverState {
@@ -32,17 +33,18 @@ fn batch(w: &mut World, connection: ConnectionId, n: u8, text: &str) {
         syncpoint: Some(unit(n)),
         ..put("A", text)
     };
-    assert!(w.answer(connection, Request::Put(Box::new(put))).1.is_ok());
+    assert!(w.answer(connection, put).1.is_ok());
 }
 
 fn commit(n: u8, first_number: u64, last_number: u64) -> Request {
-    Request::CommitReceived {
+    request::CommitReceived {
         channel: channel_name("QM0.TO.QM1"),
         sender: QueueManagerId::new([9; 16]),
         batch: unit(n),
         first_number,
         last_number,
     }
+    .into()
 }
 
 #[test]
@@ -115,7 +117,7 @@ fn u5_only_the_newest_bind_commits_and_what_the_older_put_is_backed_out() {
     };
     for late in [in_batch, fast] {
         assert_eq!(
-            w.refusal(OLD, Request::Put(Box::new(late))),
+            w.refusal(OLD, late),
             ReasonCode::CHANNEL_SUPERSEDED,
             "inv_o4: what an older conversation still has would come after the newer one's"
         );
@@ -184,7 +186,7 @@ fn senders_of_different_queue_managers_do_not_share_numbers() {
     open(&mut w, OLD, 1);
     batch(&mut w, OLD, 1, "one");
     w.done(OLD, commit(1, 1, 1));
-    let other = Request::OpenReceiver {
+    let other = request::OpenReceiver {
         channel: channel_name("QM0.TO.QM1"),
         sender: QueueManagerId::new([8; 16]),
         sender_name: qmgr_name("QM0"),
@@ -208,7 +210,7 @@ fn u7_normal_speed_messages_of_a_batch_wait_for_its_commit() {
         syncpoint: Some(unit(1)),
         ..put_np("A", "np")
     };
-    assert!(w.answer(OLD, Request::Put(Box::new(np))).1.is_ok());
+    assert!(w.answer(OLD, np).1.is_ok());
     let position = w.done(OLD, commit(1, 1, 1));
     assert!(position.get() > 0);
     let (after, _) = w.get(super::harness::get("A"));
@@ -217,17 +219,18 @@ fn u7_normal_speed_messages_of_a_batch_wait_for_its_commit() {
 
 fn bind_claiming(generation: u64, claim: SenderClaim) -> Request {
     let mut request = bind(generation);
-    if let Request::OpenReceiver { claim: said, .. } = &mut request {
+    if let Request::OpenReceiver(request::OpenReceiver { claim: said, .. }) = &mut request {
         *said = claim;
     }
     request
 }
 
 fn reset(number: u32) -> Request {
-    Request::ResetReceiver {
+    request::ResetReceiver {
         channel: channel_name("QM0.TO.QM1"),
         number,
     }
+    .into()
 }
 
 #[test]

@@ -16,8 +16,8 @@ use crate::limits::{
     INCOMPLETE_GROUP_WAIT, MOVE_REST, MOVE_STALL, MOVE_WINDOW, POLLING_PERIOD, PRESENCE_INTERVAL,
 };
 use crate::{
-    ClientReply, ClientRequest, ConnectionId, ConsumerFilter, Failure, Get, MatchIds, Object,
-    ObjectName, Offer, Presence, Put, Readiness, Reply, Request, SenderClaim, Source,
+    ConnectionId, ConsumerFilter, Failure, Get, MatchIds, Object, ObjectName, Offer, Presence, Put,
+    Readiness, Reply, SenderClaim, Source, request,
 };
 
 /// QM1 to QM4 with the queue `U`, in the uniform cluster C.
@@ -51,14 +51,14 @@ pub(super) fn offer(bench: &mut Bench, member: &str, queue: &str, readiness: Rea
     };
     let mut presence = Presence::new(ClusterName::new("C").unwrap());
     presence.offers.insert(queue_name(queue), offer);
-    let request = ClientRequest::SetPresence(qmgr_name(member), Some(Arc::new(presence)));
-    bench.w.done(C1, Request::Client(request));
+    let request = request::SetPresence(qmgr_name(member), Some(Arc::new(presence)));
+    bench.w.done(C1, request);
 }
 
 pub(super) fn presence(bench: &mut Bench) -> Arc<Presence> {
-    let watch = Request::Client(ClientRequest::WatchPresence(None));
+    let watch = request::WatchPresence(None);
     match bench.w.answer(C1, watch).1 {
-        Ok(Reply::Client(ClientReply::Presence(Some(presence)))) => presence,
+        Ok(Reply::Presence(Some(presence))) => presence,
         other => panic!("{other:?}"),
     }
 }
@@ -83,7 +83,7 @@ fn a_queue_with_its_own_consumer_moves_and_announces_nothing_more() {
     expected.backlogs.queues = [queue_name("U")].into();
     bench.w.put(put("U", "x"));
     pass(&mut bench, PRESENCE_INTERVAL);
-    assert!(bench.w.answer(C2, Request::Get(get.clone())).1.is_ok());
+    assert!(bench.w.answer(C2, get.clone()).1.is_ok());
     let announced = presence(&mut bench);
     assert!(announced.offers.contains_key(&queue_name("U")));
     assert_eq!(
@@ -94,7 +94,7 @@ fn a_queue_with_its_own_consumer_moves_and_announces_nothing_more() {
     for _ in 0..50 {
         bench.w.put(put("U", "x"));
         pass(&mut bench, PRESENCE_INTERVAL);
-        assert!(bench.w.answer(C2, Request::Get(get.clone())).1.is_ok());
+        assert!(bench.w.answer(C2, get.clone()).1.is_ok());
     }
     assert_eq!(bench.waiting(), [0, 0, 0]);
     assert!(Arc::ptr_eq(&announced, &presence(&mut bench)));
@@ -141,8 +141,8 @@ fn a_member_that_confirms_nothing_holds_a_bounded_backlog_for_a_bounded_time() {
         &mut bench,
         MOVE_STALL.saturating_add(Duration::from_secs(1)),
     );
-    let request = Request::Client(ClientRequest::MoveCounts);
-    let Ok(Reply::Client(ClientReply::MoveCounts(counts))) = bench.w.answer(C1, request).1 else {
+    let request = request::MoveCounts;
+    let Ok(Reply::MoveCounts(counts)) = bench.w.answer(C1, request).1 else {
         panic!("no counts");
     };
     assert!(counts[&queue_name("U")].recalled > 0);
@@ -167,13 +167,13 @@ pub(super) fn select(bench: &mut Bench, encodings: &[u8], room: u32) {
     };
     let mut presence = Presence::new(ClusterName::new("C").unwrap());
     presence.offers.insert(queue_name("U"), offer);
-    let request = ClientRequest::SetPresence(qmgr_name("QM2"), Some(Arc::new(presence)));
-    bench.w.done(C1, Request::Client(request));
+    let request = request::SetPresence(qmgr_name("QM2"), Some(Arc::new(presence)));
+    bench.w.done(C1, request);
 }
 
 /// As [`open`], with a selector and after one get.
 pub(super) fn open_selecting(bench: &mut Bench, selector: Arc<ferrymq_selector::Selector>) -> Get {
-    let request = Request::Open {
+    let request = request::Open {
         name: ObjectName::local(queue_name("U")),
         options: SHARED,
         dynamic_name: None,
@@ -183,7 +183,7 @@ pub(super) fn open_selecting(bench: &mut Bench, selector: Arc<ferrymq_selector::
         panic!("not opened");
     };
     let get = Get::of(Source::Handle(opened.handle));
-    bench.w.answer(C2, Request::Get(get.clone())).1.unwrap();
+    bench.w.answer(C2, get.clone()).1.unwrap();
     get
 }
 
@@ -281,7 +281,7 @@ fn regression_the_rest_of_a_group_moves_unless_its_consumer_wants_it_or_may_back
         let mut first = Get::of(Source::Queue(queue_name("U")));
         (first.matching.group_id, first.syncpoint) = (group_id, syncpoint);
         bench.w.begin(C1, unit(1));
-        bench.w.answer(C1, Request::Get(first)).1.unwrap();
+        bench.w.answer(C1, first).1.unwrap();
         pass(&mut bench, POLLING_PERIOD.saturating_mul(2));
         offer(&mut bench, "QM2", "U", Readiness::Waiting);
         assert_eq!(bench.waiting(), [moved, 0, 0]);
@@ -388,7 +388,7 @@ pub(super) fn arrive(bench: &mut Bench, mut moved: Put) {
 pub(super) fn receive(bench: &mut Bench, mut moved: Put) -> Result<(), Failure> {
     let receiver = ConnectionId(9);
     let (channel, sender) = (channel_name("TO.QM1"), QueueManagerId::new([2; 16]));
-    let open = Request::OpenReceiver {
+    let open = request::OpenReceiver {
         channel: channel.clone(),
         sender,
         sender_name: qmgr_name("QM2"),
@@ -407,8 +407,8 @@ pub(super) fn receive(bench: &mut Bench, mut moved: Put) -> Result<(), Failure> 
     });
     moved.syncpoint = Some(batch);
     bench.w.begin(receiver, batch);
-    bench.w.answer(receiver, Request::Put(Box::new(moved))).1?;
-    let commit = Request::CommitReceived {
+    bench.w.answer(receiver, moved).1?;
+    let commit = request::CommitReceived {
         channel,
         sender,
         batch,

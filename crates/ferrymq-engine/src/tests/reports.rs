@@ -10,7 +10,7 @@ use ferrymq_types::{
 
 use super::branches::{end, prepare};
 use super::harness::{C1, C2, World, get, named, put, put_np, unit};
-use crate::{BranchEnd, Event, Get, Input, Put, Request, Settlement};
+use crate::{BranchEnd, Event, Get, Input, Put, Settlement, request};
 
 const COA: u32 = 0x100;
 const COD: u32 = 0x800;
@@ -113,7 +113,7 @@ fn report_cod_goes_with_a_message_that_is_settled() {
         let sequence = w.get_in("A", unit(1)).1.sequence;
         w.done(
             C1,
-            Request::Settle {
+            request::Settle {
                 of: unit(1),
                 messages: vec![sequence],
                 settlement,
@@ -279,10 +279,10 @@ fn u2_reports_survive_a_crash_with_what_they_report() {
     w.begin(C2, unit(1));
     w.answer(
         C2,
-        Request::Get(Get {
+        Get {
             syncpoint: Some(unit(1)),
             ..get("A")
-        }),
+        },
     )
     .1
     .unwrap();
@@ -328,7 +328,7 @@ fn u20_reports_count_in_the_size_of_a_unit_of_work_also_when_they_join_one() {
             locked.push(w.get_in("A", unit(n)).1.sequence);
         }
     }
-    let join = Request::Settle {
+    let join = request::Settle {
         of: unit(1),
         messages: locked[..2].to_vec(),
         settlement: Settlement::Join(unit(2)),

@@ -15,8 +15,8 @@ use crate::limits::{
     PRESENCE_INTERVAL, SELECTION_BEHIND_MAX, SELECTION_READS_MAX, SELECTIONS_STEP_MAX,
 };
 use crate::{
-    ClientRequest, CloseOption, ConsumerFilter, Get, HandleId, Input, MatchIds, Offer, Presence,
-    Put, Readiness, Reply, Request, RequestId, count_work,
+    CloseOption, ConsumerFilter, Get, HandleId, Input, MatchIds, Offer, Presence, Put, Readiness,
+    Reply, RequestId, count_work, request,
 };
 
 #[track_caller]
@@ -99,9 +99,9 @@ fn another_members_selector_by_id_costs_the_same_at_any_depth() {
         };
         let mut presence = Presence::new(ClusterName::new("C").unwrap());
         presence.offers.insert(queue_name("U"), offer);
-        let request = ClientRequest::SetPresence(qmgr_name("QM2"), Some(Arc::new(presence)));
+        let request = request::SetPresence(qmgr_name("QM2"), Some(Arc::new(presence)));
         let ((), work) = count_work(|| {
-            bench.w.done(C1, Request::Client(request));
+            bench.w.done(C1, request);
             pass(&mut bench, PRESENCE_INTERVAL);
         });
         assert_eq!(bench.waiting(), [1, 0, 0]);
@@ -126,8 +126,8 @@ fn remote_consumers(bench: &mut Bench, operator: &str, count: usize) {
     };
     let mut presence = Presence::new(ClusterName::new("C").unwrap());
     presence.offers.insert(queue_name("U"), offer);
-    let request = ClientRequest::SetPresence(qmgr_name("QM2"), Some(Arc::new(presence)));
-    bench.w.done(C1, Request::Client(request));
+    let request = request::SetPresence(qmgr_name("QM2"), Some(Arc::new(presence)));
+    bench.w.done(C1, request);
 }
 
 fn put_shared(bench: &mut Bench, colour: &str) {
@@ -203,7 +203,7 @@ fn a_close_costs_the_same_beside_any_number_of_requests() {
         let (_, work) = count_work(|| {
             w.ask(
                 C1,
-                Request::Close {
+                request::Close {
                     handle,
                     option: CloseOption::None,
                 },
@@ -263,7 +263,7 @@ fn any_number_of_selectors_read_their_rows_in_turn() {
         selector: selector("colour = 'red'"),
         ..get("A")
     };
-    let all = Vec::from_iter((0..1_500).map(|_| w.ask(C1, Request::Get(red.clone()))));
+    let all = Vec::from_iter((0..1_500).map(|_| w.ask(C1, red.clone())));
     assert_eq!(w.row_reads.len(), SELECTION_READS_MAX);
     let (cancelled, others) = all.split_at(2 * SELECTION_READS_MAX);
     for &id in cancelled.iter().rev() {
@@ -273,7 +273,7 @@ fn any_number_of_selectors_read_their_rows_in_turn() {
         selector: selector("JMSCorrelationID = 'ID:r0'"),
         ..get("A")
     };
-    w.ask(C1, Request::Get(by_id));
+    w.ask(C1, by_id);
     assert_eq!(w.row_reads.len(), SELECTION_READS_MAX + 1);
     while !w.row_reads.is_empty() {
         w.read_rows();
@@ -293,7 +293,7 @@ fn a_waiting_selector_keeps_its_turn_in_a_full_step() {
             wait_until: w.until(Duration::from_secs(9)),
             ..get("A")
         };
-        w.ask(C1, Request::Get(get))
+        w.ask(C1, get)
     };
     for _ in 0..=SELECTIONS_STEP_MAX {
         wait(selector("colour IS NULL"));
@@ -335,11 +335,11 @@ fn no_step_grows_with_the_number_of_other_selectors() {
             let wait_until = w.until(Duration::from_secs(9));
             w.ask(
                 C1,
-                Request::Get(Get {
+                Get {
                     selector,
                     wait_until,
                     ..get("A")
-                }),
+                },
             )
         };
         let numbered = |colour: &str, n: usize| Put {

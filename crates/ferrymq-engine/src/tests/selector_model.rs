@@ -214,7 +214,7 @@ pub(super) fn consume(w: &mut World, handle: HandleId) -> RequestId {
         wait_until: w.until(Duration::from_secs(3600)),
         ..Get::of(Source::Handle(handle))
     };
-    w.ask(C1, Request::Get(get))
+    w.ask(C1, get)
 }
 
 #[test]
@@ -255,10 +255,10 @@ fn consumers_get_what_plain_evaluation_selects() {
                 3 | 4 if !is_ordered => {
                     w.ask(
                         C2,
-                        Request::Get(Get {
+                        Get {
                             syncpoint,
                             ..get("A")
-                        }),
+                        },
                     );
                 }
                 3..=6 => w.done_put(

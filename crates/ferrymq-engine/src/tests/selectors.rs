@@ -12,7 +12,7 @@ use super::harness::{C1, C2, World, get, put, queue_name, unit};
 use crate::limits::{SELECTION_ROWS_MAX, SELECTION_STEP_MAX};
 use crate::{
     Browse, BrowseStep, Event, Get, HandleId, InputUse, MatchIds, ObjectName, OpenOptions, Opened,
-    Put, Reply, Request, RequestId, Source,
+    Put, Reply, Request, RequestId, Source, request,
 };
 
 pub(super) fn selector(text: &str) -> Option<Arc<Selector>> {
@@ -80,8 +80,8 @@ fn what_does_not_match_stays_and_what_matches_comes_in_order() {
             w.put(coloured(text));
         }
         w.put(put("A", "plain"));
-        let first = w.ask(C1, Request::Get(red()));
-        let second = w.ask(C1, Request::Get(red()));
+        let first = w.ask(C1, red());
+        let second = w.ask(C1, red());
         for get in [first, second] {
             let (text, examined) = colour(&w, get).unwrap();
             // Rows are judged by the batch.
@@ -99,7 +99,7 @@ fn what_does_not_match_stays_and_what_matches_comes_in_order() {
             w.get_refused(get("size > 1 OR NOT size > 1")).1,
             ReasonCode::NO_MSG_AVAILABLE
         );
-        let plain = w.ask(C1, Request::Get(get("colour IS NULL")));
+        let plain = w.ask(C1, get("colour IS NULL"));
         assert_eq!(colour(&w, plain).unwrap().0, "plain");
     });
 }
@@ -131,7 +131,7 @@ fn a_handle_has_one_selector_for_gets_and_browses() {
         for text in ["blue", "red", "blue", "red"] {
             w.put(coloured(text));
         }
-        let open = |options| Request::Open {
+        let open = |options| request::Open {
             dynamic_name: None,
             name: ObjectName::local(queue_name("A")),
             options,
@@ -155,7 +155,7 @@ fn a_handle_has_one_selector_for_gets_and_browses() {
         };
         let mut seen = Vec::new();
         let mut step = BrowseStep::FirstOf(handle);
-        while let Ok(Reply::Browsed(b)) = w.answer(C1, Request::Browse(Browse::of(step))).1 {
+        while let Ok(Reply::Browsed(b)) = w.answer(C1, Browse::of(step)).1 {
             seen.push(b.message.body.clone());
             step = BrowseStep::Next(handle);
         }
@@ -165,15 +165,12 @@ fn a_handle_has_one_selector_for_gets_and_browses() {
             selector: selector("TRUE"),
             ..through(handle)
         };
-        assert_eq!(w.refusal(C1, Request::Get(both)), ReasonCode::OPTIONS_ERROR);
+        assert_eq!(w.refusal(C1, both), ReasonCode::OPTIONS_ERROR);
         for _ in 0..2 {
-            let got = w.ask(C1, Request::Get(through(handle)));
+            let got = w.ask(C1, through(handle));
             assert_eq!(colour(&w, got).unwrap().0, "red");
         }
-        assert_eq!(
-            w.refusal(C1, Request::Get(through(handle))),
-            ReasonCode::NO_MSG_AVAILABLE
-        );
+        assert_eq!(w.refusal(C1, through(handle)), ReasonCode::NO_MSG_AVAILABLE);
         assert_eq!(w.depth("A"), 2);
     });
 }
@@ -184,14 +181,14 @@ fn a_wait_judges_arrivals_alone() {
     for _ in 0..10 {
         w.put(coloured("blue"));
     }
-    let get = w.ask(C1, Request::Get(waiting(&w)));
+    let get = w.ask(C1, waiting(&w));
     for _ in 0..3 {
         w.put(coloured("green"));
         assert!(colour(&w, get).is_none());
     }
     w.put(coloured("red"));
     assert_eq!(colour(&w, get), Some(("red".to_owned(), 14)));
-    let late = w.ask(C1, Request::Get(waiting(&w)));
+    let late = w.ask(C1, waiting(&w));
     w.pass(Duration::from_secs(6));
     assert_eq!(in_vain(&w, late), Some(13));
 }
@@ -204,13 +201,13 @@ fn a_message_that_is_backed_out_wakes_who_selects_it() {
         w.begin(C2, unit(1));
         let taken = w.ask(
             C2,
-            Request::Get(Get {
+            Get {
                 syncpoint: Some(unit(1)),
                 ..red()
-            }),
+            },
         );
         assert!(w.got(taken).is_some());
-        let get = w.ask(C1, Request::Get(waiting(&w)));
+        let get = w.ask(C1, waiting(&w));
         assert!(w.got(get).is_none());
         w.back_out(C2, unit(1));
         assert_eq!(colour(&w, get).unwrap().0, "red");
@@ -225,7 +222,7 @@ fn a_deep_queue_is_walked_in_steps() {
         w.put(coloured("blue"));
     }
     w.put(coloured("red"));
-    let get = w.ask(C1, Request::Get(red()));
+    let get = w.ask(C1, red());
     assert!(w.got(get).is_none(), "one step is not enough");
     assert!(w.engine.next_tick().is_some_and(|due| due <= w.now));
     w.pass(Duration::ZERO);
@@ -241,7 +238,7 @@ fn rows_are_read_in_batches_and_bodies_only_of_what_matches() {
         w.put(coloured("blue"));
     }
     w.put(coloured("red"));
-    let get = w.ask(C1, Request::Get(red()));
+    let get = w.ask(C1, red());
     for batch in [SELECTION_ROWS_MAX, 11] {
         assert!(w.fetches.is_empty());
         assert_eq!(w.row_reads[0].2.len(), batch);
@@ -263,7 +260,7 @@ fn regression_a_browse_reads_few_rows_and_waits_only_for_their_write_sets() {
         selector: red().selector,
         ..Browse::of(BrowseStep::First(queue_name("A")))
     };
-    w.ask(C1, Request::Browse(browse));
+    w.ask(C1, browse);
     for batch in [4, 20] {
         let (fetch, queue, rows) = &w.row_reads[0];
         assert_eq!(rows.len(), batch);
@@ -283,14 +280,14 @@ fn what_arrives_behind_a_walk_is_not_lost_and_comes_first() {
         syncpoint: Some(unit(1)),
         ..red()
     };
-    let taken = w.ask(C2, Request::Get(in_unit));
+    let taken = w.ask(C2, in_unit);
     let first = w.got(taken).unwrap().1.sequence;
     w.reads = false;
     for _ in 0..SELECTION_ROWS_MAX {
         w.put(coloured("blue"));
     }
     w.put(coloured("red"));
-    let get = w.ask(C1, Request::Get(red()));
+    let get = w.ask(C1, red());
     w.read_rows();
     // It has passed the blue ones. The first red one returns to its place now, and is gone for by the same walk.
     w.back_out(C2, unit(1));
@@ -324,13 +321,13 @@ fn ids_are_looked_up_before_a_selector_is_asked() {
         }
         let get = w.ask(
             C1,
-            Request::Get(Get {
+            Get {
                 matching: MatchIds {
                     correlation_id: Some(wanted),
                     ..MatchIds::default()
                 },
                 ..red()
-            }),
+            },
         );
         assert_eq!(colour(&w, get), Some(("red".to_owned(), 2)));
     });
@@ -343,8 +340,8 @@ fn a_walk_ends_with_its_connection_and_with_its_cancellation() {
     for _ in 0..10 {
         w.put(coloured("blue"));
     }
-    let cancelled = w.ask(C1, Request::Get(red()));
-    w.ask(C2, Request::Get(red()));
+    let cancelled = w.ask(C1, red());
+    w.ask(C2, red());
     w.input(crate::Input::Cancelled { id: cancelled });
     w.disconnect(C2);
     assert_eq!(w.engine.waiting_requests(), 0);
@@ -366,7 +363,7 @@ fn a_row_that_cannot_be_read_is_reported_and_passed_over() {
     w.put(coloured("red"));
     let first = *w.rows.messages.keys().next().unwrap();
     w.damaged.insert(first);
-    let get = w.ask(C1, Request::Get(red()));
+    let get = w.ask(C1, red());
     assert_eq!(colour(&w, get).unwrap().0, "red");
     assert!(w.has_event(|e| matches!(e, Event::Damaged { .. })));
 }
@@ -376,7 +373,7 @@ fn properties_survive_a_crash() {
     let mut w = World::without_cache();
     w.put(coloured("red"));
     w.crash();
-    let get = w.ask(C1, Request::Get(red()));
+    let get = w.ask(C1, red());
     let (_, got) = w.got(get).unwrap();
     let value = got.message.descriptor.properties.get("colour");
     assert_eq!(value, Some(&PropertyValue::String("red".to_owned())));

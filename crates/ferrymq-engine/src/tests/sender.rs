@@ -10,14 +10,14 @@ use super::harness::{
 };
 use crate::{
     ConnectionId, Event, Input, Put, Reply, Request, RequestId, Resolution, SenderState,
-    Transmission,
+    Transmission, request,
 };
 
 pub(super) const MCA: ConnectionId = ConnectionId(11);
 const NEWER: ConnectionId = ConnectionId(12);
 
 pub(super) fn open(w: &mut World, connection: ConnectionId) -> SenderState {
-    let request = Request::OpenSender {
+    let request = request::OpenSender {
         channel: channel_name("QM1.TO.QM2"),
         transmission_queue: queue_name("XQ"),
     };
@@ -28,26 +28,27 @@ pub(super) fn open(w: &mut World, connection: ConnectionId) -> SenderState {
 }
 
 fn sender_get(w: &World, messages_max: u32, seconds: u64) -> Request {
-    Request::SenderGet {
+    request::SenderGet {
         channel: channel_name("QM1.TO.QM2"),
         messages_max,
         bytes_max: 1_000_000,
         fast: true,
         wait_until: w.until(Duration::from_secs(seconds)),
     }
+    .into()
 }
 
 pub(super) fn take(w: &mut World, messages_max: u32) -> Vec<Transmission> {
     let request = sender_get(w, messages_max, 0);
     match w.answer(MCA, request).1 {
-        Ok(Reply::Transmissions { messages, .. }) => messages,
+        Ok(Reply::Transmissions(messages, _)) => messages,
         other => panic!("{other:?}"),
     }
 }
 
 fn transmitted(w: &World, id: RequestId) -> Option<Vec<Transmission>> {
     match w.replies.get(&id) {
-        Some((_, Ok(Reply::Transmissions { messages, .. }))) => Some(messages.clone()),
+        Some((_, Ok(Reply::Transmissions(messages, _)))) => Some(messages.clone()),
         _ => None,
     }
 }
@@ -64,13 +65,14 @@ pub(super) fn prepare(
     first_number: u64,
     last_number: u64,
 ) -> Request {
-    Request::PrepareBatch {
+    request::PrepareBatch {
         channel: channel_name("QM1.TO.QM2"),
         batch: unit(batch),
         messages: all.iter().map(|t| t.sequence).collect(),
         first_number,
         last_number,
     }
+    .into()
 }
 
 pub(super) fn settle(
@@ -79,7 +81,7 @@ pub(super) fn settle(
     last_batch: u8,
     release: bool,
 ) -> Request {
-    Request::SettleSender {
+    request::SettleSender {
         channel: channel_name("QM1.TO.QM2"),
         generation,
         last_committed,
@@ -91,9 +93,10 @@ pub(super) fn settle(
         partner: (qmgr_name("QM2"), QueueManagerId::new([2; 16])),
         release,
     }
+    .into()
 }
 
-pub(super) fn settled(w: &mut World, request: Request) -> SenderState {
+pub(super) fn settled(w: &mut World, request: impl Into<Request>) -> SenderState {
     match w.answer(MCA, request).1 {
         Ok(Reply::Sender(state)) => state,
         other => panic!("{other:?}"),
@@ -142,7 +145,7 @@ fn bytes_end_an_answer_behind_the_message_that_crosses_them() {
         w.put(put("R", &"x".repeat(1_000)));
     }
     open(&mut w, MCA);
-    let request = Request::SenderGet {
+    let request = request::SenderGet {
         channel: channel_name("QM1.TO.QM2"),
         messages_max: 50,
         bytes_max: 2_000,
@@ -168,7 +171,7 @@ fn u7_transmissions_wait_for_the_commits_that_they_show() {
     let request = sender_get(&w, 9, 0);
     let (after, reply) = w.answer(MCA, request);
     assert_eq!(after, position);
-    assert!(matches!(reply, Ok(Reply::Transmissions { messages, .. }) if messages.len() == 2));
+    assert!(matches!(reply, Ok(Reply::Transmissions(messages, _)) if messages.len() == 2));
 }
 
 #[test]
@@ -237,7 +240,7 @@ fn u4_a_prepared_batch_is_locked_over_restarts_against_get_expiry_and_purge() {
     assert_eq!(w.get_text("XQ"), "2");
     assert!(w.is_empty("XQ"));
     assert_eq!(w.depth("XQ"), 1);
-    let clear = Request::Clear {
+    let clear = request::Clear {
         queue: queue_name("XQ"),
         who: "operator".into(),
     };
@@ -328,23 +331,25 @@ fn u6_numbers_that_do_not_fit_are_refused_and_change_nothing() {
 }
 
 pub(super) fn reset(number: u32) -> Request {
-    Request::ResetSender {
+    request::ResetSender {
         channel: channel_name("QM1.TO.QM2"),
         number,
     }
+    .into()
 }
 
 fn resolve(resolution: Resolution) -> Request {
-    Request::ResolveSender {
+    request::ResolveSender {
         channel: channel_name("QM1.TO.QM2"),
         resolution,
     }
+    .into()
 }
 
 /// As [`settle`], at a bind to another queue manager.
 fn settle_with_other(generation: u64, last_committed: u64, last_batch: u8) -> Request {
     let mut request = settle(generation, last_committed, last_batch, true);
-    if let Request::SettleSender { partner, .. } = &mut request {
+    if let Request::SettleSender(request::SettleSender { partner, .. }) = &mut request {
         *partner = (qmgr_name("QM3"), QueueManagerId::new([3; 16]));
     }
     request
@@ -354,7 +359,7 @@ const IN_USE: ReasonCode = ReasonCode::new(4031);
 
 pub(super) fn close(w: &mut World) {
     let channel = channel_name("QM1.TO.QM2");
-    w.done(MCA, Request::CloseSender { channel });
+    w.done(MCA, request::CloseSender { channel });
 }
 
 #[test]
@@ -378,7 +383,7 @@ fn u6_a_reset_starts_a_generation_and_is_refused_in_doubt() {
     let all = take(&mut w, 1);
     w.done(MCA, prepare(&all, 4, 1, 1));
     settled(&mut w, settle(2, 1, 4, false));
-    let unknown = Request::ResetSender {
+    let unknown = request::ResetSender {
         channel: channel_name("NONE"),
         number: 1,
     };
@@ -567,7 +572,7 @@ fn rule_12_resolve_backout_sends_all_batches_in_doubt_again() {
     );
     settled(&mut w, settle(1, 0, 0, true));
     assert_eq!(take(&mut w, 10).len(), 5);
-    let unknown = Request::ResolveSender {
+    let unknown = request::ResolveSender {
         channel: channel_name("NONE"),
         resolution: Resolution::BackOut,
     };
@@ -629,7 +634,7 @@ fn an_answer_says_whether_there_are_more_messages_that_can_be_sent() {
     let more = |w: &mut World, messages_max| {
         let request = sender_get(w, messages_max, 0);
         match w.answer(MCA, request).1 {
-            Ok(Reply::Transmissions { more, .. }) => more,
+            Ok(Reply::Transmissions(_, more)) => more,
             other => panic!("{other:?}"),
         }
     };
@@ -684,7 +689,7 @@ fn inv_h5_a_newer_instance_takes_the_channel_over() {
     );
     w.disconnect(MCA);
     w.done(NEWER, prepare(&all, 2, 1, 1));
-    let close = Request::CloseSender {
+    let close = request::CloseSender {
         channel: channel_name("QM1.TO.QM2"),
     };
     assert_eq!(
@@ -705,7 +710,7 @@ fn inv_h6_a_channel_that_ends_leaves_its_queue_as_it_was_and_what_remains_trigge
     open(&mut w, MCA);
     take(&mut w, 2);
     w.events.clear();
-    let close = Request::CloseSender {
+    let close = request::CloseSender {
         channel: channel_name("QM1.TO.QM2"),
     };
     w.done(MCA, close);
@@ -724,7 +729,7 @@ fn inv_h6_a_channel_that_ends_leaves_its_queue_as_it_was_and_what_remains_trigge
 fn a_transmission_queue_is_one_channels_and_must_be_one() {
     let mut w = World::new();
     open(&mut w, MCA);
-    let other = |queue: &str| Request::OpenSender {
+    let other = |queue: &str| request::OpenSender {
         channel: channel_name("OTHER"),
         transmission_queue: queue_name(queue),
     };
@@ -748,7 +753,7 @@ fn a_channel_that_is_defined_anew_starts_anew_but_never_while_in_doubt() {
     settled(&mut w, settle(1, 3, 2, true));
     anew(&mut w, 201);
     assert!(w.rows.senders.is_empty());
-    let (after, _) = w.answer(C1, Request::ChannelRows);
+    let (after, _) = w.answer(C1, request::ChannelRows);
     assert_eq!(after, Position::ZERO);
     assert_eq!(open(&mut w, MCA).row.generation, 1);
 }
@@ -759,7 +764,7 @@ fn normal_speed_messages_travel_in_the_batch_and_are_gone_after_a_restart() {
     w.put(put("R", "p"));
     w.put(put_np("R", "np"));
     open(&mut w, MCA);
-    let request = Request::SenderGet {
+    let request = request::SenderGet {
         channel: channel_name("QM1.TO.QM2"),
         messages_max: 9,
         bytes_max: 1_000_000,

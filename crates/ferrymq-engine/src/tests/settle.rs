@@ -5,7 +5,7 @@ use std::time::Duration;
 use ferrymq_types::{Position, ReasonCode, Sequence, UnitOfWorkId, UnitOfWorkOutcome};
 
 use super::harness::{C1, C2, World, get, put, put_np, unit};
-use crate::{Got, Input, Many, Put, Reply, Request, Settlement};
+use crate::{Got, Input, Many, Put, Reply, Request, Settlement, request};
 
 fn many(queue: &str, messages_max: u32, of: Option<UnitOfWorkId>) -> Request {
     Request::Get(crate::Get {
@@ -33,12 +33,13 @@ fn got_many(reply: Reply) -> Vec<Got> {
 }
 
 fn settle(of: u8, messages: &[Sequence], settlement: Settlement) -> Request {
-    Request::Settle {
+    request::Settle {
         of: unit(of),
         messages: messages.to_vec(),
         settlement,
         cause: None,
     }
+    .into()
 }
 
 /// A world in which unit of work 1 has locked the messages a, b, c of queue A.
@@ -80,10 +81,10 @@ fn a_get_of_many_waits_for_the_first_only() {
     };
     let id = w.ask(
         C1,
-        Request::Get(crate::Get {
+        crate::Get {
             wait_until: w.until(Duration::from_secs(1)),
             ..wanted
-        }),
+        },
     );
     w.put(put("A", "a"));
     w.put(put("A", "b"));
@@ -102,10 +103,10 @@ fn what_is_put_together_reaches_a_getter_of_many_together() {
     };
     let getting = w.ask(
         C1,
-        Request::Get(crate::Get {
+        crate::Get {
             wait_until: w.until(Duration::from_secs(1)),
             ..wanted
-        }),
+        },
     );
     let puts = ["a", "b", "c"].map(|text| {
         w.next_request += 1;
@@ -175,7 +176,7 @@ fn inv_i1_a_settlement_with_an_id_can_be_asked_for_and_repeated() {
     assert_eq!(w.done(C1, commit), after);
     assert_eq!(w.depth("A"), 1);
     w.crash();
-    let asked = w.answer(C2, Request::GetUnitOfWork { id: unit(2) }).1;
+    let asked = w.answer(C2, request::GetUnitOfWork { id: unit(2) }).1;
     assert!(
         matches!(asked, Ok(Reply::UnitOfWork(Some(row))) if row.outcome == UnitOfWorkOutcome::Committed)
     );

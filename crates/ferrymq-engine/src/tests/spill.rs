@@ -54,7 +54,7 @@ fn regression_spilled_messages_are_read_ahead() {
         assert_eq!(w.get_text("A"), text(n));
     }
     w.reads = false;
-    w.ask(C1, Request::Get(get("A")));
+    w.ask(C1, get("A"));
     w.read();
     w.read_ahead();
     // No further read is answered.
@@ -157,7 +157,7 @@ fn b3_a_poison_message_that_was_written_aside_moves_with_its_bytes() {
                 source: get("B").source,
                 ..in_unit(n)
             };
-            w.answer(C1, Request::Get(get)).1.expect("got");
+            w.answer(C1, get).1.expect("got");
         }
         w.back_out(C1, unit(n));
     }
@@ -180,7 +180,7 @@ fn a_unit_of_work_that_backs_out_gives_back_what_was_written_aside() {
     }
     w.begin(C1, unit(1));
     for _ in 0..20 {
-        w.answer(C1, Request::Get(in_unit(1))).1.expect("got");
+        w.answer(C1, in_unit(1)).1.expect("got");
     }
     assert!(w.engine.non_persistent_bytes() <= 5_000);
     w.back_out(C1, unit(1));

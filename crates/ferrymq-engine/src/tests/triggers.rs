@@ -7,7 +7,9 @@ use ferrymq_types::{Priority, ProcessName, ReasonCode, Timestamp};
 
 use super::handles::{self, SHARED};
 use super::harness::{C1, C2, World, definitions, get, local, put, queue_name, unit};
-use crate::{CloseOption, ConnectionId, Get, HandleId, Input, Limits, Put, Reply, Request};
+use crate::{
+    CloseOption, ConnectionId, Get, HandleId, Input, Limits, Put, Reply, Request, request,
+};
 
 /// The trigger monitor.
 const MONITOR: ConnectionId = ConnectionId(90);
@@ -48,7 +50,7 @@ fn open(w: &mut World, connection: ConnectionId, queue: &str) -> HandleId {
 fn close(w: &mut World, connection: ConnectionId, handle: HandleId) {
     w.done(
         connection,
-        Request::Close {
+        request::Close {
             handle,
             option: CloseOption::None,
         },
@@ -79,7 +81,7 @@ pub(super) fn under(n: u8, put: Put) -> Put {
 /// How many trigger messages there are, and takes them away.
 pub(super) fn fired(w: &mut World) -> usize {
     let mut n = 0;
-    while let (_, Ok(Reply::Got(_))) = w.answer(C2, Request::Get(get("IQ"))) {
+    while let (_, Ok(Reply::Got(_))) = w.answer(C2, get("IQ")) {
         n += 1;
     }
     n
@@ -136,11 +138,11 @@ fn each_condition_alone_keeps_the_trigger_from_firing() {
                 };
                 w.ask(
                     SERVER,
-                    Request::Get(Get {
+                    Get {
                         wait_until,
                         matching,
                         ..get("T")
-                    }),
+                    },
                 );
             },
             [0, 1, 0],
@@ -330,7 +332,7 @@ fn rule_27_a_depth_trigger_switches_itself_off_over_a_restart_until_the_queue_is
     let used = |w: &mut World| match w
         .answer(
             C2,
-            Request::QueueStatistics {
+            request::QueueStatistics {
                 beginning: String::new(),
             },
         )
@@ -425,10 +427,10 @@ fn a_wait_that_ends_with_messages_left_triggers_as_a_close() {
     let wait_until = w.until(Duration::from_secs(9));
     w.ask(
         SERVER,
-        Request::Get(Get {
+        Get {
             wait_until,
             ..get("T")
-        }),
+        },
     );
     w.begin(C1, unit(1));
     for _ in 0..2 {
@@ -441,10 +443,10 @@ fn a_wait_that_ends_with_messages_left_triggers_as_a_close() {
     w.get(get("T"));
     w.ask(
         SERVER,
-        Request::Get(Get {
+        Get {
             wait_until,
             ..get("T")
-        }),
+        },
     );
     w.put(put("T", "x"));
     assert_eq!((w.depth("T"), fired(&mut w)), (0, 0));
@@ -510,10 +512,10 @@ fn a_monitor_that_waits_without_a_handle_gets_what_it_missed_once() {
     let wait = |w: &mut World| {
         w.ask(
             MONITOR,
-            Request::Get(Get {
+            Get {
                 wait_until,
                 ..get("IQ")
-            }),
+            },
         )
     };
     w.put(put("T", "x"));
@@ -536,10 +538,10 @@ fn two_causes_in_one_step_trigger_once() {
     let requests = vec![
         (
             crate::RequestId(w.next_request + 1),
-            Request::Close {
+            Request::from(request::Close {
                 handle: reader,
                 option: CloseOption::None,
-            },
+            }),
         ),
         (crate::RequestId(w.next_request + 2), opens),
     ];

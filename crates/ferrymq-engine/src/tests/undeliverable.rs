@@ -7,18 +7,19 @@ use ferrymq_types::{
 
 use super::harness::{World, channel_name, get, local, put, put_np, queue_name};
 use super::sender::{MCA, open, prepare, settle, settled, take, two_batches};
-use crate::{Context, Event, Put, Request};
+use crate::{Context, Event, Put, Request, request};
 
 /// `MQRO_EXCEPTION_WITH_FULL_DATA`.
 const EXCEPTION_WITH_FULL_DATA: u32 = 0x0700_0000;
 
 fn dead_letter(sequence: Sequence) -> Request {
-    Request::SenderDeadLetter {
+    request::SenderDeadLetter {
         channel: channel_name("QM1.TO.QM2"),
         sequence,
         reason: ReasonCode::MSG_TOO_BIG_FOR_CHANNEL,
         report: true,
     }
+    .into()
 }
 
 fn check_dead(w: &mut World, body: &[u8]) {
@@ -193,7 +194,7 @@ fn inv_n2_a_fast_message_that_cannot_be_sent_is_dead_lettered_or_accounted_for()
     assert_eq!(w.depth("XQ"), 0);
     w.done(MCA, dead_letter(all[0].sequence));
     check_dead(&mut w, b"1");
-    let discard = |sequence| Request::SenderDiscard {
+    let discard = |sequence| request::SenderDiscard {
         channel: channel_name("QM1.TO.QM2"),
         sequence,
         reason: ReasonCode::MSG_TOO_BIG_FOR_CHANNEL,
@@ -216,7 +217,7 @@ fn inv_n2_a_fast_message_that_cannot_be_sent_is_dead_lettered_or_accounted_for()
 fn a_persistent_message_is_discarded_with_a_durable_account_entry() {
     let mut w = two_batches();
     let first = w.rows.senders.values().next().unwrap().in_doubt[0].messages[0];
-    let discard = Request::SenderDiscard {
+    let discard = request::SenderDiscard {
         channel: channel_name("QM1.TO.QM2"),
         sequence: first,
         reason: ReasonCode::MSG_TOO_BIG_FOR_CHANNEL,

@@ -16,8 +16,8 @@ use crate::limits::{
     MOVE_PAUSE_MAX, MOVE_REST, MOVE_STALL, POLLING_PERIOD, PRESENCE_INTERVAL, UNSETTLED_IDLE,
 };
 use crate::{
-    ClientReply, ClientRequest, ConsumerFilter, Get, HandleId, Many, MatchIds, Object, ObjectName,
-    Offer, Presence, Put, Readiness, Reply, Request, SenderClaim, Source,
+    ConsumerFilter, Get, HandleId, Many, MatchIds, Object, ObjectName, Offer, Presence, Put,
+    Readiness, Reply, Request, SenderClaim, Source, request,
 };
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -25,8 +25,8 @@ const HOUR: Duration = Duration::from_secs(3_600);
 pub(super) fn announce(bench: &mut Bench, member: &str, change: impl FnOnce(&mut Presence)) {
     let mut presence = Presence::new(ClusterName::new("C").unwrap());
     change(&mut presence);
-    let request = ClientRequest::SetPresence(qmgr_name(member), Some(Arc::new(presence)));
-    bench.w.done(C1, Request::Client(request));
+    let request = request::SetPresence(qmgr_name(member), Some(Arc::new(presence)));
+    bench.w.done(C1, request);
 }
 
 /// `member` has one idle consumer of `U`.
@@ -59,7 +59,7 @@ pub(super) fn consume(bench: &mut Bench, many: Option<Many>) -> Get {
         syncpoint: Some(unit(2)),
         ..open(bench)
     };
-    bench.w.ask(C2, Request::Get(get.clone()));
+    bench.w.ask(C2, get.clone());
     pass(bench, PRESENCE_INTERVAL);
     get
 }
@@ -130,7 +130,7 @@ fn a_consumer_that_keeps_up_moves_and_announces_nothing() {
     for _ in 0..20 {
         put_many(&mut bench, 1);
         pass(&mut bench, PRESENCE_INTERVAL);
-        bench.w.ask(C2, Request::Get(get.clone()));
+        bench.w.ask(C2, get.clone());
         pass(&mut bench, PRESENCE_INTERVAL);
     }
     assert_eq!(bench.waiting(), [0, 0, 0]);
@@ -183,7 +183,7 @@ fn regression_a_new_message_goes_to_an_idle_consumer_instead_of_a_prefetch_buffe
     );
     idle(&mut bench, "QM2", None, Readiness::Waiting);
     put_many(&mut bench, 1);
-    bench.w.ask(C2, Request::Get(get));
+    bench.w.ask(C2, get);
     pass(&mut bench, MOVE_REST);
     assert!(!is_idle(&mut bench));
     put_many(&mut bench, 1);
@@ -209,7 +209,7 @@ fn regression_a_put_to_another_member_is_refused_where_the_application_is() {
 fn regression_a_full_or_inhibited_queue_takes_what_another_member_has_accepted() {
     let mut bench = bench();
     redefine(&mut bench, 1, "DISABLED");
-    let request = Request::OpenReceiver {
+    let request = request::OpenReceiver {
         channel: channel_name("TO.QM1"),
         sender: QueueManagerId::new([2; 16]),
         sender_name: qmgr_name("QM2"),
@@ -254,9 +254,7 @@ fn regression_a_put_of_a_group_connection_goes_to_a_member_with_room() {
     announce(&mut bench, "QM4", |_| {});
     put_many(&mut bench, 2);
     assert_eq!(bench.w.put_refused(put("U", "x")), ReasonCode::Q_FULL);
-    bench
-        .w
-        .done(C1, Request::Client(ClientRequest::AllowOverflow));
+    bench.w.done(C1, request::AllowOverflow);
     assert_eq!(bench.w.put_refused(put_at("QM1")), ReasonCode::Q_FULL);
     put_many(&mut bench, 2);
     assert_eq!(bench.waiting(), [0, 0, 2]);
@@ -274,7 +272,7 @@ fn with_dynamic_queue() -> (Bench, HandleId) {
         ("SHARE", AttributeValue::Flag(true)),
     ];
     bench.define("QM1", ObjectKind::ModelQueue, "MODEL", &model);
-    let request = Request::Open {
+    let request = request::Open {
         name: ObjectName::local(queue_name("MODEL")),
         options: SHARED,
         dynamic_name: Some("D".to_owned()),
@@ -335,7 +333,7 @@ fn a_waiting_get_goes_on_with_the_shared_queue() {
         wait_until: bench.w.until(HOUR),
         ..Get::of(Source::Handle(handle))
     };
-    let waiting = bench.w.ask(C2, Request::Get(get));
+    let waiting = bench.w.ask(C2, get);
     bench.define("QM2", ObjectKind::LocalQueue, "D", &[]);
     pass(&mut bench, PRESENCE_INTERVAL);
     assert!(presence(&mut bench).offers.contains_key(&queue_name("D")));
@@ -408,10 +406,16 @@ fn regression_a_burst_is_spread_over_consumers_that_prefetch_unless_they_are_qui
         idle(&mut bench, "QM3", None, Readiness::Waiting);
         if is_quick {
             put_many(&mut bench, 1);
-            bench.w.done(C2, Request::Commit { id: unit(2) });
+            bench.w.done(
+                C2,
+                request::Commit {
+                    id: unit(2),
+                    failures: None,
+                },
+            );
             bench.w.begin(C2, unit(3));
             let syncpoint = Some(unit(3));
-            bench.w.ask(C2, Request::Get(Get { syncpoint, ..get }));
+            bench.w.ask(C2, Get { syncpoint, ..get });
             pass(&mut bench, MOVE_REST);
         }
         put_many(&mut bench, 30);
@@ -457,36 +461,33 @@ fn regression_an_untyped_reply_of_the_group_reaches_a_listener_without_a_selecto
     reply.descriptor.correlation_id = correlation(1);
     bench.w.put(reply.clone());
     assert_eq!(bench.waiting(), [0, 0, 0]);
-    bench
-        .w
-        .done(C1, Request::Client(ClientRequest::AllowOverflow));
+    bench.w.done(C1, request::AllowOverflow);
     bench.w.put(reply);
     assert_eq!(bench.waiting(), [1, 0, 0]);
 }
 
 #[test]
 fn an_operation_pauses_moves_for_a_bounded_time_and_learns_of_later_arrivals() {
-    let lists_queue =
-        |bench: &mut Bench, request| match bench.w.answer(C1, Request::Client(request)).1 {
-            Ok(Reply::Client(ClientReply::Queues(names))) => !names.is_empty(),
-            other => panic!("{other:?}"),
-        };
-    let arrivals = || ClientRequest::ArrivedAfter(Sequence::ZERO, vec![queue_name("U")]);
+    let lists_queue = |bench: &mut Bench, request| match bench.w.answer(C1, request).1 {
+        Ok(Reply::QueueNames(names)) => !names.is_empty(),
+        other => panic!("{other:?}"),
+    };
+    let arrivals = || request::ArrivedAfter(Sequence::ZERO, vec![queue_name("U")]);
     let mut bench = bench();
     offer(&mut bench, "QM2", "U", Readiness::Waiting);
     assert!(lists_queue(
         &mut bench,
-        ClientRequest::PauseMoves(1, vec![queue_name("U")])
+        Request::from(request::PauseMoves(1, vec![queue_name("U")]))
     ));
     put_many(&mut bench, 1);
     pass(&mut bench, MOVE_REST);
     assert_eq!(bench.waiting(), [0, 0, 0]);
-    assert!(!lists_queue(&mut bench, arrivals()));
+    assert!(!lists_queue(&mut bench, arrivals().into()));
     pass(&mut bench, MOVE_PAUSE_MAX);
     assert_eq!(bench.waiting(), [1, 0, 0]);
     announce(&mut bench, "QM2", |_| {});
     pass(&mut bench, MOVE_STALL);
-    assert!(lists_queue(&mut bench, arrivals()));
+    assert!(lists_queue(&mut bench, arrivals().into()));
 }
 
 #[test]
@@ -496,8 +497,8 @@ fn regression_an_alias_does_not_hide_the_messages_of_a_dynamic_queue() {
     bench.w.put(put("D", "second"));
     bench.define("QM2", ObjectKind::AliasQueue, "D", &[("TARGET", text("U"))]);
     bench.w.crash();
-    let request = Request::Client(ClientRequest::RenameHiddenQueues);
-    let Ok(Reply::Client(ClientReply::Renamed(names))) = bench.w.answer(C1, request).1 else {
+    let request = request::RenameHiddenQueues;
+    let Ok(Reply::Renamed(names)) = bench.w.answer(C1, request).1 else {
         panic!("no names");
     };
     assert_eq!(bench.w.get_text(names[0].1.as_str()), "first");
@@ -531,8 +532,8 @@ fn regression_a_selective_consumer_that_waits_for_a_batch_is_idle_beside_other_m
         ..Get::of(Source::Queue(queue_name("U")))
     };
     put_many(&mut bench, 1);
-    bench.w.answer(C2, Request::Get(get.clone())).1.unwrap();
-    bench.w.ask(C2, Request::Get(get));
+    bench.w.answer(C2, get.clone()).1.unwrap();
+    bench.w.ask(C2, get);
     for _ in 0..20 {
         bench.w.put(Put {
             priority: Priority::new(4),
@@ -549,7 +550,7 @@ fn regression_a_get_by_sequence_number_takes_its_group_from_a_busy_consumer() {
     let mut get = open(&mut waiting);
     get.matching.message_sequence_number = Some(2);
     get.wait_until = waiting.w.until(HOUR);
-    waiting.w.ask(C2, Request::Get(get));
+    waiting.w.ask(C2, get);
     for _ in 0..5 {
         pass(&mut waiting, PRESENCE_INTERVAL);
     }
@@ -565,7 +566,7 @@ fn regression_a_get_by_sequence_number_takes_its_group_from_a_busy_consumer() {
         ..put("U", "in work")
     });
     let get = open(&mut busy);
-    busy.w.answer(C2, Request::Get(get)).1.unwrap();
+    busy.w.answer(C2, get).1.unwrap();
     idle(&mut busy, "QM2", selectors[0], Readiness::Waiting);
     for _ in 0..5 {
         pass(&mut busy, PRESENCE_INTERVAL);
@@ -591,7 +592,7 @@ fn a_review_in_pages_announces_all_consumers_and_notices_those_that_leave_meanwh
             wait_until,
             ..open(&mut bench)
         };
-        bench.w.ask(C2, Request::Get(get));
+        bench.w.ask(C2, get);
     }
     pass(&mut bench, Duration::from_secs(2));
     let offer = presence(&mut bench).offers[&queue_name("U")].clone();

@@ -9,10 +9,7 @@ use ferrymq_types::{AttributeValue, ReasonCode, Timestamp};
 use super::cluster::{Bench, text};
 use super::cluster_topics::{carry, next_arrival, publication, second};
 use super::harness::{C1, C2, World, qmgr_name, unit};
-use crate::{
-    ClientReply, ClientRequest, Input, Put, Reply, Request, Subscribe, Subscribed, TopicReply,
-    TopicRequest,
-};
+use crate::{Input, Put, Reply, Request, Subscribe, Subscribed, request};
 
 /// QM1 and QM2 of four members, with the cluster topic `ferry`.
 fn members() -> (Bench, World) {
@@ -27,23 +24,15 @@ fn members() -> (Bench, World) {
 }
 
 fn give_homes(w: &mut World) {
-    w.done(
-        C1,
-        Request::Client(ClientRequest::SetHomes(Some(Arc::default()))),
-    );
+    w.done(C1, request::SetHomes(Some(Arc::default())));
 }
 
-fn ask(w: &mut World, request: TopicRequest) -> Result<Option<TopicReply>, ReasonCode> {
-    let request = Request::Client(ClientRequest::Topics(Box::new(request)));
-    let reply = w.answer(C2, request).1.map_err(|failure| failure.reason)?;
-    let Reply::Client(ClientReply::Topics(reply)) = reply else {
-        return Ok(None);
-    };
-    Ok(Some(reply))
+fn ask(w: &mut World, request: impl Into<Request>) -> Result<Reply, ReasonCode> {
+    w.answer(C2, request).1.map_err(|failure| failure.reason)
 }
 
-fn hashes(w: &mut World, request: TopicRequest) -> Vec<u64> {
-    let Ok(Some(TopicReply::Hashes(hashes))) = ask(w, request) else {
+fn hashes(w: &mut World, request: impl Into<Request>) -> Vec<u64> {
+    let Ok(Reply::Hashes(hashes)) = ask(w, request) else {
         panic!("no hashes")
     };
     hashes
@@ -58,7 +47,7 @@ fn subscribe(w: &mut World, name: &str, topic: &str) -> Subscribed {
         resume: true,
         ..Subscribe::default()
     };
-    match w.answer(C1, Request::Subscribe(Box::new(wanted))).1 {
+    match w.answer(C1, wanted).1 {
         Ok(Reply::Subscribed(new)) => *new,
         other => panic!("{other:?}"),
     }
@@ -77,13 +66,14 @@ fn reaches_second(b: &mut Bench, put: Put) -> bool {
 }
 
 /// The request with which QM2's promise arrives at QM1.
-fn promise(b: &mut Bench, qm2: &mut World) -> TopicRequest {
+fn promise(b: &mut Bench, qm2: &mut World) -> Request {
     b.w.put(publication("ferry", "wakes the watcher"));
-    ask(&mut b.w, TopicRequest::Watch).unwrap();
-    TopicRequest::Trust(
+    ask(&mut b.w, request::WatchTopics).unwrap();
+    request::TrustPromise(
         qmgr_name("QM2"),
-        hashes(qm2, TopicRequest::Promise(qmgr_name("QM1"))),
+        hashes(qm2, request::MakePromise(qmgr_name("QM1"))),
     )
+    .into()
 }
 
 #[test]
@@ -110,7 +100,7 @@ fn a_member_that_has_promised_gets_only_its_topics_and_retained_publications() {
 #[test]
 fn a_promise_ends_by_withdrawal_time_or_a_clock_step_even_on_its_way() {
     let ends: [fn(&mut World); 3] = [
-        |w| drop(ask(w, TopicRequest::Withdraw(qmgr_name("QM2")))),
+        |w| drop(ask(w, request::WithdrawPromise(qmgr_name("QM2")))),
         |w| w.pass(Duration::from_millis(2_500)),
         |w| {
             w.engine.clock_stepped(w.now, -60_000);
@@ -132,12 +122,12 @@ fn a_promise_ends_by_withdrawal_time_or_a_clock_step_even_on_its_way() {
 fn a_new_subscription_waits_for_the_promises_of_this_run_and_of_the_last() {
     let (mut b, _) = members();
     let seconds = |w: &mut World| {
-        let Ok(Some(TopicReply::Promised(all))) = ask(w, TopicRequest::ExpectSubscription) else {
+        let Ok(Reply::Promised(all)) = ask(w, request::ExpectSubscription) else {
             panic!("no members")
         };
         Vec::from_iter(all.iter().map(|(_, left)| left.as_secs()))
     };
-    let promise = || TopicRequest::Promise(qmgr_name("QM3"));
+    let promise = || request::MakePromise(qmgr_name("QM3"));
     b.w.pass(Duration::from_secs(5));
     ask(&mut b.w, promise()).unwrap();
     assert_eq!(seconds(&mut b.w), [0, 3, 0]);
@@ -169,13 +159,9 @@ fn a_missed_retained_publication_is_sent_once_and_only_for_later_subscribers() {
     b.w.get_text(&super::cluster::transmission_queue("QM2"));
     let earlier = subscribe(&mut qm2, "EARLIER", "ferry");
     for is_missing in [true, false] {
-        let listed = hashes(&mut qm2, TopicRequest::ListRetained);
+        let listed = hashes(&mut qm2, request::ListRetained);
         assert_eq!(
-            ask(
-                &mut b.w,
-                TopicRequest::SendRetained(qmgr_name("QM2"), listed)
-            )
-            .is_ok(),
+            ask(&mut b.w, request::SendRetained(qmgr_name("QM2"), listed)).is_ok(),
             is_missing
         );
         carry(&mut b, &mut qm2);
@@ -209,16 +195,18 @@ fn an_adopted_subscription_keeps_its_id_and_never_joins_one_with_other_terms() {
         ("TAKEN", Err(ReasonCode::SUB_ALREADY_EXISTS)),
     ] {
         let old = subscribe(&mut b.w, name, "ferry");
-        let Ok(Some(TopicReply::Subscription(found))) =
-            ask(&mut b.w, TopicRequest::Detach(name.to_owned()))
+        let Ok(Reply::Exported(found)) =
+            ask(&mut b.w, request::DetachSubscription(name.to_owned()))
         else {
             panic!("no subscription")
         };
         b.w.put(publication("ferry", "x"));
         assert_eq!(b.w.depth(&old.destination), 0);
         for _ in 0..2 {
-            let adopt =
-                TopicRequest::Adopt(Box::new(found.row.clone()), found.queue_settings.clone());
+            let adopt = request::AdoptSubscription(
+                Box::new(found.row.clone()),
+                found.queue_settings.clone(),
+            );
             assert_eq!(ask(&mut qm2, adopt).map(drop), expected);
             qm2.crash();
         }
@@ -242,13 +230,11 @@ fn subscribe_queue(w: &mut World, durable: bool) {
         durable,
         ..Subscribe::default()
     };
-    w.answer(C1, Request::Subscribe(Box::new(wanted)))
-        .1
-        .unwrap();
+    w.answer(C1, wanted).1.unwrap();
 }
 
 fn ended(w: &mut World) -> Vec<u64> {
-    let Ok(Some(TopicReply::Ended(numbers))) = ask(w, TopicRequest::ListEnded) else {
+    let Ok(Reply::Ended(numbers)) = ask(w, request::ListEnded) else {
         panic!("no list")
     };
     numbers
@@ -283,7 +269,7 @@ fn regression_a_destination_gets_once_what_was_on_its_way_when_its_subscription_
             carry(&mut b, &mut qm2);
             assert_eq!(qm2.browse_texts("U"), expected, "{end}");
             let numbers = ended(&mut qm2);
-            ask(&mut qm2, TopicRequest::ForgetEnded(numbers)).unwrap();
+            ask(&mut qm2, request::ForgetEnded(numbers)).unwrap();
             qm2.crash();
             assert!(ended(&mut qm2).is_empty());
         }
@@ -339,7 +325,7 @@ fn regression_a_new_subscription_gets_the_retained_publication_of_an_open_batch(
     }];
     qm2.answer(
         C2,
-        Request::PutReceived {
+        request::PutReceived {
             begin: Some(unit(1)),
             puts,
         },
@@ -360,13 +346,10 @@ fn a_promise_in_pages_misses_no_subscription_that_comes_or_changes_meanwhile() {
         subscribe(&mut w, &format!("S{n}"), &format!("ferry/{n}"));
         w.disconnect(C1);
     }
-    let promise = Request::Client(ClientRequest::Topics(Box::new(TopicRequest::Promise(
-        qmgr_name("QM1"),
-    ))));
+    let promise = request::MakePromise(qmgr_name("QM1"));
     let id = w.ask(C2, promise.clone());
     subscribe(&mut w, "NEW", "ferry/new");
-    let Ok(Reply::Client(ClientReply::Topics(TopicReply::Hashes(wanted)))) = w.finish_query(id)
-    else {
+    let Ok(Reply::Hashes(wanted)) = w.finish_query(id) else {
         panic!("no promise");
     };
     assert_eq!(
@@ -379,7 +362,7 @@ fn a_promise_in_pages_misses_no_subscription_that_comes_or_changes_meanwhile() {
     let id = w.ask(C2, promise);
     ask(
         &mut w,
-        TopicRequest::Rename("S0".to_owned(), "R".to_owned()),
+        request::RenameSubscription("S0".to_owned(), "R".to_owned()),
     )
     .unwrap();
     assert_eq!(
@@ -404,11 +387,8 @@ fn a_subscription_does_not_move_while_an_xa_branch_has_one_of_its_messages() {
     let mut table = ferrymq_objects::HomeTable::default();
     let paused = Home::new(qmgr_name("QM1"), HomeState::Paused(qmgr_name("QM2")), 1);
     table.set(HomeKey::Subscription("S".to_owned()), Some(paused));
-    w.done(
-        C2,
-        Request::Client(ClientRequest::SetHomes(Some(Arc::new(table)))),
-    );
-    let flush = w.ask(C2, Request::Client(ClientRequest::FlushPaused));
+    w.done(C2, request::SetHomes(Some(Arc::new(table))));
+    let flush = w.ask(C2, request::FlushPaused);
     assert!(!w.replies.contains_key(&flush));
     w.done(C2, end(1, crate::BranchEnd::Commit));
     assert!(w.replies[&flush].1.is_ok());

@@ -5,7 +5,7 @@ use std::time::Duration;
 use ferrymq_types::{Change, Position, ReasonCode, UnitOfWorkOutcome};
 
 use super::harness::{C1, C2, World, get, put, put_np, unit};
-use crate::{Limits, OUTCOME_KEPT, Put, Reply, Request};
+use crate::{Limits, OUTCOME_KEPT, Put, Reply, Request, request};
 
 fn inside(n: u8, p: Put) -> Put {
     Put {
@@ -15,7 +15,7 @@ fn inside(n: u8, p: Put) -> Put {
 }
 
 fn outcome(w: &mut World, n: u8) -> Option<UnitOfWorkOutcome> {
-    match w.answer(C2, Request::GetUnitOfWork { id: unit(n) }).1 {
+    match w.answer(C2, request::GetUnitOfWork { id: unit(n) }).1 {
         Ok(Reply::UnitOfWork(row)) => row.map(|r| r.outcome),
         other => panic!("{other:?}"),
     }
@@ -29,7 +29,7 @@ fn inv_a1_puts_are_invisible_until_the_commit_but_count() {
     assert_eq!(after, Position::ZERO);
     assert_eq!(w.depth("A"), 1);
     assert!(w.is_empty("A"));
-    let dump = Request::Dump {
+    let dump = request::Dump {
         after: None,
         limit: 10,
     };
@@ -97,7 +97,7 @@ fn inv_a4_a_locked_message_is_nobody_elses() {
     assert!(w.is_empty("A"));
     w.pass(Duration::from_secs(100));
     assert_eq!(w.depth("A"), 1, "a locked message does not expire");
-    let clear = Request::Clear {
+    let clear = request::Clear {
         queue: super::harness::queue_name("A"),
         who: "op".into(),
     };
@@ -127,15 +127,18 @@ fn inv_a6_only_the_owner_commits_and_a_second_commit_is_answered_as_the_first() 
     let mut w = World::new();
     w.begin(C1, unit(1));
     w.put(inside(1, put("A", "x")));
-    let commit = |n| Request::Commit { id: unit(n) };
-    let back_out = |n| Request::BackOut {
+    let commit = |n| request::Commit {
+        id: unit(n),
+        failures: None,
+    };
+    let back_out = |n| request::BackOut {
         id: unit(n),
         cause: None,
     };
     assert_eq!(w.refusal(C2, commit(1)), ReasonCode::UOW_NOT_AVAILABLE);
     assert_eq!(w.refusal(C2, back_out(1)), ReasonCode::UOW_NOT_AVAILABLE);
     assert_eq!(w.refusal(C1, commit(9)), ReasonCode::UOW_NOT_AVAILABLE);
-    let begin = Request::Begin { id: unit(1) };
+    let begin = request::Begin { id: unit(1) };
     assert_eq!(w.refusal(C1, begin.clone()), ReasonCode::UOW_NOT_AVAILABLE);
     let position = w.commit(C1, unit(1));
     assert_eq!(w.commit(C2, unit(1)), position);
@@ -213,6 +216,6 @@ fn units_of_work_have_a_number_limit() {
     };
     let mut w = World::with(super::harness::definitions(), limits);
     w.begin(C1, unit(1));
-    let begin = Request::Begin { id: unit(2) };
+    let begin = request::Begin { id: unit(2) };
     assert_eq!(w.refusal(C1, begin), ReasonCode::LIMIT_EXCEEDED);
 }

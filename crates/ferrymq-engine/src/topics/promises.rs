@@ -15,7 +15,7 @@ use ferrymq_types::{
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::Topics;
-use crate::api::{ClientReply, ConnectionId, Reply, RequestId, Step, TopicReply};
+use crate::api::{ConnectionId, Reply, RequestId, Step};
 use crate::catalog::Catalog;
 use crate::work::{BTreeMap, BTreeSet, Bookmark, Page};
 
@@ -282,7 +282,6 @@ impl Topics {
         let members: Vec<_> = other_members(catalog).into_iter().cloned().collect();
         self.promises.asked = members.iter().map(|it| (it.clone(), step.now)).collect();
         let unreported = std::mem::take(&mut self.unreported).into_iter().collect();
-        let reply = ClientReply::Topics(TopicReply::Watched(members, unreported));
-        step.reply(id, Position::ZERO, Ok(Reply::Client(reply)));
+        step.reply(id, Position::ZERO, Ok(Reply::Watched(members, unreported)));
     }
 }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use ferrymq_amqp::{Endpoint, Error, OpenRequest};
-use ferrymq_engine::{ClientReply, ClientRequest, HomeUse, Reply, Request};
+use ferrymq_engine::{HomeUse, request};
 use ferrymq_metadata::gossip::Entries;
 use ferrymq_objects::QueueManager;
 use ferrymq_proto::status::CallError;
@@ -294,9 +294,9 @@ async fn has_subscriptions(homes: &Homes, client_id: Option<&HomeKey>) -> bool {
     let Some(key) = client_id else {
         return false;
     };
-    let request = Request::Client(ClientRequest::HomeUse(vec![key.clone()]));
+    let request = request::HomeUse(vec![key.clone()]);
     let reply = homes.handle().connect().ask(request).await;
-    !matches!(reply, Ok(Reply::Client(ClientReply::HomeUse(found))) if found == [HomeUse::Unused])
+    !matches!(reply, Ok(found) if found == [HomeUse::Unused])
 }
 
 /// The member that a refusal with 9022 names.

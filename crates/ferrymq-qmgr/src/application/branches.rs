@@ -1,14 +1,12 @@
 //! What a transaction manager asks about its XA branches.
 
-use ferrymq_engine::{
-    BranchId, BranchStatus, ClientReply, ClientRequest, Failure, Reply, Request, Xid,
-};
+use ferrymq_engine::{BranchId, BranchStatus, Failure, Xid, request};
 use ferrymq_objects::Command;
 use ferrymq_proto::status::CallError;
 use ferrymq_types::ReasonCode;
 
 use super::Caller;
-use crate::engine_thread::handle::{Connection, unexpected};
+use crate::engine_thread::handle::Connection;
 
 /// The branches of one user, or of all.
 pub(crate) async fn list_branches(
@@ -20,10 +18,8 @@ pub(crate) async fn list_branches(
         BranchId::before_all_of(user.unwrap_or_default()),
     );
     loop {
-        let request = Request::Client(ClientRequest::Branches(Box::new(after)));
-        let Reply::Client(ClientReply::Branches(mut page)) = connection.ask(request).await? else {
-            return Err(unexpected());
-        };
+        let request = request::Branches(Box::new(after));
+        let mut page = connection.ask(request).await?;
         page.retain(|branch| user.is_none_or(|user| branch.id.user == user));
         let Some(last) = page.last() else {
             return Ok(all);

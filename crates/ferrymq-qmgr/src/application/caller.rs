@@ -4,8 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_engine::{
-    ClientReply, ClientRequest, CloseOption, Failure, ObjectName, OpenOptions, Reply, Request,
-    Subscribe, TopicName,
+    CloseOption, Failure, ObjectName, OpenOptions, Request, Subscribe, TopicName, request,
 };
 use ferrymq_objects::{
     AttributeValue, Authority, AuthorityObject, LocalQueue, QUEUE_MANAGER_PROFILE, Queue,
@@ -22,7 +21,7 @@ use super::unit_ids::UnitIds;
 use super::{OpenCall, OptionNames, PutState, call_error, failed, selector};
 use crate::authorities::Attempt;
 use crate::dynamic_queues;
-use crate::engine_thread::handle::{Connection, QueueManagerHandle, unexpected};
+use crate::engine_thread::handle::{Connection, QueueManagerHandle};
 use crate::instances::Traffic;
 use crate::queue_managers::QueueManagers;
 use crate::replication::Replication;
@@ -56,10 +55,9 @@ pub(crate) struct Outcome {
 }
 
 impl Caller {
-    /// See [`ClientRequest::Leaving`].
+    /// See [`request::Leaving`].
     pub(crate) fn note_leaving(&self) {
-        self.connection
-            .tell(Request::Client(ClientRequest::Leaving));
+        self.connection.tell(request::Leaving);
     }
 
     pub(super) fn queue_manager(&self) -> &QueueManagerHandle {
@@ -142,7 +140,9 @@ impl Caller {
     /// Looks up one of the user's units of work.
     pub(crate) async fn outcome(&self, id: UnitOfWorkId) -> Result<Outcome, CallError> {
         let id = self.unit_ids.engine_id(id);
-        self.ask_outcome(ClientRequest::Inquire { id }).await
+        let reply = self.connection.ask(request::InquireOutcome { id }).await;
+        let (row, is_open) = reply.map_err(|why| self.error(why))?;
+        Ok(Outcome { row, is_open })
     }
 
     /// Makes an outcome final: what has not committed never will. `age` is the time since the request was first sent, to the
@@ -168,7 +168,15 @@ impl Caller {
             );
             return Err(self.error(Failure::from(ReasonCode::Q_MGR_NAME_ERROR).explained(&text)));
         }
-        self.ask_outcome(ClientRequest::Resolve { id, age }).await
+        let reply = self
+            .connection
+            .ask(request::ResolveOutcome { id, age })
+            .await;
+        let row = reply.map_err(|why| self.error(why))?;
+        Ok(Outcome {
+            row,
+            is_open: false,
+        })
     }
 
     /// Asks a member of the uniform cluster for one of the user's puts.
@@ -182,15 +190,6 @@ impl Caller {
         self.homes()
             .find_put(member, token, fences, engine_id)
             .await
-    }
-
-    async fn ask_outcome(&self, request: ClientRequest) -> Result<Outcome, CallError> {
-        let (row, is_open) = match self.connection.ask(Request::Client(request)).await {
-            Ok(Reply::UnitOfWork(row)) => (row, false),
-            Ok(Reply::Client(ClientReply::Open)) => (None, true),
-            other => return Err(self.error(other.err().unwrap_or_else(unexpected))),
-        };
-        Ok(Outcome { row, is_open })
     }
 
     /// The engine's request for an open, and whether it makes a dynamic queue.
@@ -231,7 +230,7 @@ impl Caller {
         {
             self.may_open(&ObjectName::local(name), &[Authority::Get])?;
         }
-        let request = Request::Open {
+        let request = request::Open {
             options: OpenOptions {
                 may_delete: asker.could_open(queue_manager, &call.name, &[Authority::Delete]),
                 ..call.options
@@ -240,7 +239,7 @@ impl Caller {
             dynamic_name: Some(call.dynamic_name),
             selector: selector(&call.selector)?,
         };
-        Ok((request, makes_queue))
+        Ok((request.into(), makes_queue))
     }
 
     /// The queue that a model makes under this name, if the members of a uniform cluster can share it.
@@ -266,7 +265,7 @@ impl Caller {
     ) -> Result<(), Failure> {
         let (named, model) = (ObjectName::local(name), ObjectName::local(model));
         let open = |name, dynamic_name| {
-            self.connection.ask(Request::Open {
+            self.connection.ask(request::Open {
                 name,
                 options: OpenOptions {
                     inquire: true,
@@ -301,13 +300,13 @@ impl Caller {
             reply => reply,
         };
         match reply {
-            Ok(Reply::Opened(opened)) => {
+            Ok(opened) => {
                 let (handle, option) = (opened.handle, CloseOption::None);
-                let close = Request::Close { handle, option };
+                let close = request::Close { handle, option };
                 self.connection.ask(close).await.map(drop)
             }
             Err(why) if why.reason == ReasonCode::OBJECT_ALREADY_EXISTS => Ok(()),
-            other => Err(other.err().unwrap_or_else(unexpected)),
+            Err(why) => Err(why),
         }
     }
 
@@ -323,7 +322,7 @@ impl Caller {
             may_delete: false,
             ..options
         };
-        Ok(Request::OpenTopic { name, options })
+        Ok(request::OpenTopic { name, options }.into())
     }
 
     /// A subscriber needs authority for the topic, and for a queue of its choice.

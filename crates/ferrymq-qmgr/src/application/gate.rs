@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use ferrymq_engine::{
-    ClientRequest, Failure, HomeUse, InputUse, Object, ObjectName, Request, Source, lacks_receiver,
+    Failure, HomeUse, InputUse, Object, ObjectName, Request, Source, lacks_receiver, request,
 };
 use ferrymq_objects::{Authority, DefaultInputUse, Queue, Target};
 use ferrymq_types::{HomeKey, HomeState, QueueName, ReasonCode};
@@ -70,14 +70,12 @@ impl Caller {
 
     /// The client may time out if a get outlasts its wait for the other members' messages.
     pub(crate) fn shorten_holds(&self) {
-        self.connection
-            .tell(Request::Client(ClientRequest::ShortenHolds));
+        self.connection.tell(request::ShortenHolds);
     }
 
     /// The client asked for any member, so its puts to a full queue may go to another one.
     pub(crate) fn allow_overflow(&self) {
-        self.connection
-            .tell(Request::Client(ClientRequest::AllowOverflow));
+        self.connection.tell(request::AllowOverflow);
     }
 
     /// Whether it has used a subscription or an ordered queue whose home is here.
@@ -120,7 +118,7 @@ impl Caller {
                 Object::Topic(_) => self.need_to_publish(),
                 Object::Handle(_) => None,
             },
-            Request::OpenTopic { .. } => self.need_to_publish(),
+            Request::OpenTopic(_) => self.need_to_publish(),
             Request::Get(get) => match &get.source {
                 Source::Queue(name) => self.need_to_read(name, Read::Get),
                 Source::Handle(_) | Source::UnderCursor(_) => None,
@@ -128,11 +126,11 @@ impl Caller {
             Request::Browse(browse) => {
                 self.need_to_read(browsed_queue(&browse.step)?, Read::Browse)
             }
-            Request::Open {
+            Request::Open(request::Open {
                 name,
                 dynamic_name: Some(asked),
                 ..
-            } if self.is_model(&name.queue) => {
+            }) if self.is_model(&name.queue) => {
                 let asked = Some(asked.trim_end_matches(' ')).filter(|it| !it.ends_with('*'))?;
                 let asked = QueueName::new(asked)
                     .ok()
@@ -140,7 +138,7 @@ impl Caller {
                 self.shared_queue(&name.queue, &asked)?;
                 Some(Need::UniqueName(asked))
             }
-            Request::Open { name, options, .. } => {
+            Request::Open(request::Open { name, options, .. }) => {
                 let read = options
                     .input
                     .map(Read::Open)

@@ -2,7 +2,7 @@
 
 use std::sync::{Once, OnceLock};
 
-use ferrymq_engine::{ClientRequest, Failure, Request, TEMPORARY_TOPIC_PREFIX, is_temporary_topic};
+use ferrymq_engine::{Failure, TEMPORARY_TOPIC_PREFIX, is_temporary_topic, request};
 use ferrymq_objects::Queue;
 use ferrymq_types::{QueueName, ReasonCode};
 
@@ -31,8 +31,7 @@ impl Caller {
         self.ownership.identified.call_once(|| {
             self.connection.run_as(&self.client.asker.user);
             if self.client.asker.has_role() {
-                self.connection
-                    .tell(Request::Client(ClientRequest::AllowInspection));
+                self.connection.tell(request::AllowInspection);
             }
         });
     }

@@ -3,9 +3,7 @@
 use std::time::Duration;
 
 use ferrymq_authority::admit_topics;
-use ferrymq_engine::{
-    ClientReply, ClientRequest, Context, Failure, Object, PutDone, Reply, Request,
-};
+use ferrymq_engine::{Ask as _, Context, Failure, Object, Put, PutDone, Request, request};
 use ferrymq_objects::Authority;
 use ferrymq_proto::status::CallError;
 use ferrymq_types::{
@@ -53,10 +51,8 @@ impl Caller {
         let fail = |failure| self.error(with_client_id(failure, token));
         let request = self.put_request(call, Vec::new()).map_err(fail)?;
         self.pass_gate(&request).await.map_err(fail)?;
-        match self.connection.ask(request).await.map_err(fail)? {
-            Reply::Put(done) => Ok(done),
-            _ => Err(fail(unexpected())),
-        }
+        let reply = self.connection.ask(request).await.map_err(fail)?;
+        Put::reply(reply).ok_or_else(|| fail(unexpected()))
     }
 
     /// Whether a put by name is persistent, by its own option or by `DEFPSIST`. False if its destination is unknown.
@@ -65,13 +61,9 @@ impl Caller {
         if let Some(persistence) = put.persistence {
             return Ok(persistence == Persistence::Persistent);
         }
-        let request = Request::Client(ClientRequest::DefaultPersistence(Box::new(put.object)));
-        match self.connection.ask(request).await {
-            Ok(Reply::Client(ClientReply::Persistence(it))) => {
-                Ok(it == Some(Persistence::Persistent))
-            }
-            other => Err(self.error(other.err().unwrap_or_else(unexpected))),
-        }
+        let request = request::DefaultPersistence(Box::new(put.object));
+        let found = self.connection.ask(request).await;
+        Ok(found.map_err(|why| self.error(why))? == Some(Persistence::Persistent))
     }
 
     /// `topics` are those on which other members may publish the puts of its handle.

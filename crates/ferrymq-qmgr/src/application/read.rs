@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ferrymq_engine::{
-    Browse, BrowseStep, Browsed, ClientReply, Failure, Get, Got, ObjectName, Reply, Request, Source,
+    Browse, BrowseStep, Browsed, Failure, Get, Got, ObjectName, Reply, Request, Source,
 };
 use ferrymq_objects::Authority;
 use ferrymq_proto::status::CallError;
@@ -215,7 +215,7 @@ impl Browser {
             passed.map_err(|why| self.caller.error(why))?;
             let wanted = u32::try_from(self.wanted).unwrap_or(u32::MAX);
             match self.caller.connection.ask_page(request, wanted).await {
-                Ok(Reply::Client(ClientReply::BrowsePage(page))) => self.page = page.into(),
+                Ok(Reply::BrowsePage(page)) => self.page = page.into(),
                 other => return self.caller.found(other, self.reading),
             }
             self.wanted = self.wanted.saturating_sub(self.page.len());

@@ -1,6 +1,6 @@
 //! A get outside a session. Its message is removed before it is handed over, so it is put back if the caller has given up.
 
-use ferrymq_engine::{ClientRequest, Get, Got, Reply, Request, Source};
+use ferrymq_engine::{Get, Got, Reply, Request, Source, request};
 use ferrymq_proto::status::CallError;
 use ferrymq_types::{QueueName, ReasonCode};
 use tokio_util::task::TaskTracker;
@@ -52,8 +52,7 @@ impl Caller {
 
     /// Lets a running [`Self::get`] end without the answers of the other members of a uniform cluster.
     pub(crate) fn end_inquiries(&self) {
-        self.connection
-            .tell(Request::Client(ClientRequest::EndInquiries));
+        self.connection.tell(request::EndInquiries);
     }
 }
 
@@ -87,11 +86,11 @@ impl Drop for RestoreOnDrop<'_> {
 
 async fn restore(handle: QueueManagerHandle, queue: QueueName, got: Got) {
     let message_id = got.message.descriptor.message_id;
-    let request = ClientRequest::Restore {
+    let request = request::Restore {
         queue: queue.clone(),
         got,
     };
-    if let Err(failure) = handle.connect().ask(Request::Client(request)).await {
+    if let Err(failure) = handle.connect().ask(request).await {
         error!(
             id = "FMQ9201E", qmgr = %handle.name(), %queue, %message_id,
             "the message of a cancelled get could not be returned to its queue: {}", failure.reason

@@ -3,14 +3,13 @@
 //! JMS subscriptions need the same authority as native ones: `SUB` to create one, and `RESUME` to use one by its name.
 
 use ferrymq_engine::{
-    ClientReply, ClientRequest, CloseOption, Failure, HandleId, JmsSubscription, Reply, Request,
-    Subscribe, Subscribed, TopicReply, TopicRequest, jms_subscription_name, spans_cluster,
+    CloseOption, Failure, HandleId, JmsSubscription, Reply, Subscribe, Subscribed,
+    jms_subscription_name, request, spans_cluster,
 };
 use ferrymq_objects::{AttributeValue, Attributes, Authority, KeptObject};
 use ferrymq_types::{HomeKey, ReasonCode};
 
 use super::{Caller, selector};
-use crate::engine_thread::handle::unexpected;
 use crate::homes::Hold;
 use crate::subscriptions::{self, CaughtUp, joining};
 
@@ -31,7 +30,7 @@ fn definition(name: &str, wanted: &Attributes) -> Option<KeptObject> {
 impl Caller {
     /// Sets the client id by which durable no-local subscriptions recognise this connection's publications.
     pub(crate) async fn set_client_id(&self, client_id: &str) {
-        let request = Request::Client(ClientRequest::SetClientId(client_id.to_owned()));
+        let request = request::SetClientId(client_id.to_owned());
         // The engine applies it before later requests. A failure means that the engine has stopped.
         drop(self.connection.start(request).await);
     }
@@ -81,11 +80,9 @@ impl Caller {
         let topic = Attributes::from_iter(topic.map(|(k, text)| (k, AttributeValue::text(text))));
         let _home = Box::pin(self.subscription_home(name.unwrap_or_default(), topic)).await?;
         let _publications = self.catch_up().await?;
-        let request = ClientRequest::AttachSubscription(Box::new(wanted));
-        match self.ask_as_user(request).await? {
-            Reply::Subscribed(subscribed) => Ok(*subscribed),
-            _ => Err(unexpected()),
-        }
+        let request = request::AttachSubscription(Box::new(wanted));
+        self.identify();
+        Ok(*self.connection.ask(request).await?)
     }
 
     /// The terms of a durable subscription.
@@ -96,11 +93,9 @@ impl Caller {
         let _home =
             Box::pin(self.subscription_home(jms_subscription_name(name, true), Attributes::new()))
                 .await?;
-        let request = ClientRequest::FindSubscription(name.to_owned());
-        let reply = self.ask_as_user(request).await?;
-        let Reply::Client(ClientReply::Subscription(found)) = reply else {
-            return Err(unexpected());
-        };
+        let request = request::FindSubscription(name.to_owned());
+        self.identify();
+        let found = self.connection.ask(request).await?;
         self.may_topic("", &found.topic.string, &[Authority::Resume])?;
         Ok(*found)
     }
@@ -111,8 +106,8 @@ impl Caller {
     /// Those of [`Caller::find_subscription`], and 2429 while it has users.
     pub(super) async fn unsubscribe(&self, name: &str) -> Result<(), Failure> {
         self.find_subscription(name).await?;
-        let reply = self.ask_as_user(ClientRequest::Unsubscribe(name.to_owned()));
-        reply.await.map(drop)
+        let request = request::Unsubscribe(name.to_owned());
+        self.connection.ask(request).await
     }
 
     /// `MQSUB` on a member of a uniform cluster.
@@ -144,15 +139,13 @@ impl Caller {
     }
 
     /// `MQSUBRQ` on a member of a uniform cluster.
-    pub(super) async fn request_in_cluster(&self, handle: HandleId) -> Result<Reply, Failure> {
-        if let Some(TopicReply::Terms(terms)) =
-            subscriptions::ask(&self.connection, TopicRequest::Terms(handle)).await?
-            && let Some(publications) = self.catch_up().await?
-        {
+    pub(super) async fn request_in_cluster(&self, handle: HandleId) -> Result<u32, Failure> {
+        let terms = self.connection.ask(request::TermsOf(handle)).await?;
+        if let Some(publications) = self.catch_up().await? {
             Box::pin(publications.check_retained(*terms, true)).await?;
         }
         self.connection
-            .ask(Request::RequestPublications { handle })
+            .ask(request::RequestPublications { handle })
             .await
     }
 
@@ -161,11 +154,11 @@ impl Caller {
         &self,
         handle: HandleId,
         option: CloseOption,
-    ) -> Result<Reply, Failure> {
+    ) -> Result<ReasonCode, Failure> {
         let homes = self.homes();
         let have_arrived = !matches!(option, CloseOption::KeepSubscription)
             && Box::pin(subscriptions::check_arrived(&homes)).await.is_ok();
-        let reply = self.connection.ask(Request::Close { handle, option }).await;
+        let reply = self.connection.ask(request::Close { handle, option }).await;
         if have_arrived {
             Box::pin(subscriptions::forget_ended(&homes)).await;
         }
@@ -227,11 +220,5 @@ impl Caller {
             Box::pin(joining::check(&homes)).await?;
         }
         Ok(hold)
-    }
-
-    /// Outside a session the engine does not know the user yet, and would allow the subscriptions of all users.
-    async fn ask_as_user(&self, request: ClientRequest) -> Result<Reply, Failure> {
-        self.identify();
-        self.connection.ask(Request::Client(request)).await
     }
 }

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, PoisonError, RwLock};
 
-use ferrymq_engine::{ClientReply, ClientRequest, Failure, Reply, Request, ScopedId};
+use ferrymq_engine::{Failure, ScopedId, request};
 use ferrymq_types::{QueueManagerName, ReasonCode, UnitOfWorkId};
 use ring::digest::{Context, SHA256};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::engine_thread::handle::{Connection, unexpected};
+use crate::engine_thread::handle::Connection;
 
 /// The ids of outcomes that an older release stored without a user. They stay unscoped, so that a put that is repeated across the
 /// upgrade takes effect once.
@@ -32,12 +32,7 @@ impl UnscopedIds {
         let unscoped = match known {
             Some(ids) => ids,
             None => {
-                let reply = connection
-                    .ask(Request::Client(ClientRequest::UnscopedIds))
-                    .await?;
-                let Reply::Client(ClientReply::UnscopedIds(ids)) = reply else {
-                    return Err(unexpected());
-                };
+                let ids = connection.ask(request::UnscopedIds).await?;
                 let mut all = self.0.write().unwrap_or_else(PoisonError::into_inner);
                 all.entry(name.clone())
                     .or_insert_with(|| Arc::new(ids))

@@ -4,7 +4,7 @@ use ferrymq_authority::{
     Putter, Refusal, User, admit_topics, is_checked_there, needs_of_receiver, opened,
     records_decide,
 };
-use ferrymq_engine::{Failure, Object, ObjectName, Put, Request};
+use ferrymq_engine::{Failure, Object, ObjectName, Put, Request, request};
 use ferrymq_objects::{Authority, AuthorityObject, PutAuthority, QueueManager, ReceiverChannel};
 use ferrymq_types::{
     InternalProperty, MessageDescriptor, MessageType, QueueManagerName, Timestamp,
@@ -89,7 +89,7 @@ impl ReceiverAuthority {
         match &mut request {
             _ if self.is_automatic => {}
             Request::Put(put) => self.admit_topics(handle, put),
-            Request::PutReceived { puts, .. } => {
+            Request::PutReceived(request::PutReceived { puts, .. }) => {
                 for put in puts {
                     self.admit_topics(handle, put);
                 }
@@ -108,7 +108,7 @@ impl ReceiverAuthority {
                 }
                 Err(refusal) => Err(self.channel.report(handle, Attempt::Open, &refusal)),
             },
-            Request::PutReceived { begin, mut puts } => {
+            Request::PutReceived(request::PutReceived { begin, mut puts }) => {
                 let refused = puts
                     .iter()
                     .position(|put| self.check(handle, put, None).is_err());
@@ -116,7 +116,7 @@ impl ReceiverAuthority {
                 for put in &mut puts {
                     self.check_origin(handle, put);
                 }
-                Ok(Request::PutReceived { begin, puts })
+                Ok(request::PutReceived { begin, puts }.into())
             }
             other => Ok(other),
         }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ferrymq_engine::{Reply, Request};
+use ferrymq_engine::request;
 use ferrymq_objects::HomeTable;
 use ferrymq_store::StoreError;
 use ferrymq_types::{ClusterName, QueueManagerName, ReceiverRow};
@@ -92,9 +92,9 @@ impl Paused {
 }
 
 async fn receiver_rows(handle: &QueueManagerHandle) -> Result<Vec<ReceiverRow>, String> {
-    match handle.connect().ask(Request::ChannelRows).await {
-        Ok(Reply::Channels { receivers, .. }) => Ok(receivers),
-        Ok(_) | Err(_) => Err(format!("{} stopped or failed over", handle.name())),
+    match handle.connect().ask(request::ChannelRows).await {
+        Ok(rows) => Ok(rows.receivers),
+        Err(_) => Err(format!("{} stopped or failed over", handle.name())),
     }
 }
 

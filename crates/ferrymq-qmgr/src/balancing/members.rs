@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use ferrymq_engine::{InputUse, Reply, Request};
+use ferrymq_engine::{InputUse, request};
 use ferrymq_objects::QueueManager;
 use ferrymq_proto::gossip_v1::{ApplicationCount, MemberApplications};
 use ferrymq_types::{ClusterName, QueueManagerName, Timestamp};
@@ -71,7 +71,7 @@ pub(super) fn count(instances: &[Instance]) -> ApplicationCount {
 
 /// Notes which sessions have a queue open for exclusive input.
 pub(super) async fn find_exclusive_input(handle: &QueueManagerHandle) {
-    let Ok(Reply::OpenQueues(open)) = handle.connect().ask(Request::OpenQueues).await else {
+    let Ok(open) = handle.connect().ask(request::OpenQueues).await else {
         return;
     };
     let handle = handle.clone();

@@ -10,14 +10,14 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_channel::{ChannelFault, ChannelState, Event};
-use ferrymq_engine::{ClientReply, ClientRequest, Failure, QueueStatistics, Reply, Request};
+use ferrymq_engine::{ChannelRecords, Failure, QueueStatistics, request};
 use ferrymq_mqsc::{Diagnosis, Hold, HoldCause};
 use ferrymq_objects::{Enabled, Queue, QueueManager, SYSTEM_DEAD_LETTER_QUEUE, Usage};
 use ferrymq_types::{DeadLetterHeader, QueueName, Timestamp};
 use tokio::time::Instant;
 
 use super::{ChannelInitiator, Instance};
-use crate::engine_thread::handle::{Connection, unexpected};
+use crate::engine_thread::handle::Connection;
 use explanation::Sender;
 pub(super) use stop::Stop;
 use stop::{Fault, StoppedBy};
@@ -121,20 +121,16 @@ pub(crate) async fn diagnose(
     let (connection, objects) = (channels.handle().connect(), channels.handle().objects());
     // Read the states first: a sender that has stopped changes its row no more.
     let (instances, closed) = (channels.senders(), channels.closed_senders());
-    let Reply::Channels { senders: rows, .. } = connection.ask(Request::ChannelRows).await? else {
-        return Err(unexpected());
-    };
+    let ChannelRecords { senders: rows, .. } = connection.ask(request::ChannelRows).await?;
     let in_doubt = rows.iter().filter(|row| !row.in_doubt.is_empty());
     let in_doubt: BTreeSet<_> = in_doubt.map(|row| &row.channel).collect();
     // The transmission queue of a cluster sender is dynamic.
     let names = objects.senders().map(|it| it.transmission_queue.clone());
-    let find = Request::Client(ClientRequest::FindDynamic(names.collect()));
+    let find = request::FindDynamic(names.collect());
     let dynamic = if objects.clusters.senders.is_empty() {
         BTreeMap::new()
-    } else if let Reply::DynamicQueues(dynamic) = connection.ask(find).await? {
-        dynamic
     } else {
-        return Err(unexpected());
+        connection.ask(find).await?
     };
     let mut by_queue = BTreeMap::<_, Vec<_>>::new();
     for definition in objects.senders() {
@@ -224,10 +220,8 @@ async fn current_fault<'a>(
     let Some((sequence, _)) = fault.as_ref().and_then(Fault::queued) else {
         return Ok((fault, None));
     };
-    let find = Request::Client(ClientRequest::MessageLength(queue.clone(), sequence));
-    let Reply::Client(ClientReply::MessageLength(length)) = connection.ask(find).await? else {
-        return Err(unexpected());
-    };
+    let find = request::MessageLength(queue.clone(), sequence);
+    let length = connection.ask(find).await?;
     Ok(match length {
         Some(length) => (
             fault,
@@ -254,12 +248,9 @@ async fn queue_to_set_aside<'a>(
             continue;
         };
         let beginning = name.to_string();
-        let Reply::Queues(found) = connection
-            .ask(Request::QueueStatistics { beginning })
-            .await?
-        else {
-            return Err(unexpected());
-        };
+        let found = connection
+            .ask(request::QueueStatistics { beginning })
+            .await?;
         if queue.base.put == Enabled::Yes
             && queue.max_message_length as usize >= length as usize + DeadLetterHeader::LENGTH
             && found

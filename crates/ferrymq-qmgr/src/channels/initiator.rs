@@ -12,7 +12,7 @@ use ferrymq_channel::{
     ChannelState, Close, CloseReason, Initiator, InitiatorEffect, ReceiverInput, RequesterMca,
     SenderConfig, SenderInput, SenderMca, StopMode, StopStatus,
 };
-use ferrymq_engine::{Failure, Request};
+use ferrymq_engine::{Failure, request};
 use ferrymq_objects::QueueManager;
 use ferrymq_types::{ChannelName, QueueManagerName};
 use tokio::sync::{mpsc, watch};
@@ -27,7 +27,7 @@ use crate::channels::saved_state::SavedState;
 use crate::channels::sender_task::SenderTask;
 use crate::channels::totals::Totals;
 use crate::channels::{Call, ConnectionStatus, Dialer, Instance, Shown, Status, is_idle};
-use crate::engine_thread::handle::{Connection, QueueManagerHandle, unexpected};
+use crate::engine_thread::handle::{Connection, QueueManagerHandle};
 use crate::events::Triggered;
 use crate::ids;
 
@@ -136,11 +136,10 @@ impl ChannelInitiator {
     ) -> Result<Arc<Self>, Failure> {
         let connection = handle.connect();
         let saved = Box::pin(SavedState::load(handle.connect())).await;
-        let (rows, mut effects) = (connection.ask(Request::ChannelRows).await?, Vec::new());
+        let (rows, mut effects) = (connection.ask(request::ChannelRows).await?, Vec::new());
         dialer.partners.recover(&rows);
         let began_empty = Box::pin(empty_member::unused_senders(&connection, &rows)).await?;
-        let decisions =
-            Initiator::recover(handle.objects(), rows, &mut effects).ok_or_else(unexpected)?;
+        let decisions = Initiator::recover(handle.objects(), rows, &mut effects);
         for channel in decisions.stopped() {
             handle.instances().set_stopped(channel, true);
         }
@@ -233,7 +232,6 @@ impl ChannelInitiator {
                 }
                 InitiatorEffect::Tell(request) => self.connection.tell(*request),
                 InitiatorEffect::Invalid(error) => self.report_unusable(&channel, &error),
-                other => self.report_unusable(&channel, &format!("{other:?} is not supported")),
             }
         }
     }

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use ferrymq_channel::AskId;
-use ferrymq_engine::Request;
+use ferrymq_engine::{Request, request};
 use tokio::time::Instant;
 
 /// After batches of so many messages, more are expected.
@@ -31,15 +31,18 @@ impl LateSettlements {
     /// Takes the sender's next requests, and returns those to make now.
     pub(super) fn pass(&mut self, requests: Requests, now: Instant) -> Requests {
         let prepared = requests.iter().filter_map(|(_, request)| match request {
-            Request::PrepareBatch { messages, .. } => Some(messages.len()),
+            Request::PrepareBatch(request::PrepareBatch { messages, .. }) => Some(messages.len()),
             _ => None,
         });
         if let Some(largest) = prepared.max() {
             self.expects_more = largest >= BULK_MESSAGES;
         }
-        let only_settles = requests
-            .iter()
-            .all(|(_, request)| matches!(request, Request::SettleSender { release: false, .. }));
+        let only_settles = requests.iter().all(|(_, request)| {
+            matches!(
+                request,
+                Request::SettleSender(request::SettleSender { release: false, .. })
+            )
+        });
         self.waiting.extend(requests);
         if only_settles && self.expects_more && self.paused_until.is_none_or(|at| at <= now) {
             self.due.get_or_insert(now + DELAY_MAX);
@@ -71,19 +74,19 @@ mod tests {
     use super::*;
 
     fn prepare(ask: u64, messages: u64) -> Requests {
-        let request = Request::PrepareBatch {
+        let request = request::PrepareBatch {
             channel: ChannelName::new("C").unwrap(),
             batch: UnitOfWorkId::NONE,
             messages: (1..=messages).map(Sequence::new).collect(),
             first_number: 1,
             last_number: messages,
         };
-        vec![(AskId(ask), request)]
+        vec![(AskId(ask), request.into())]
     }
 
     fn settle(ask: u64, release: bool) -> Requests {
         let partner = QueueManagerName::new("QM2").unwrap();
-        let request = Request::SettleSender {
+        let request = request::SettleSender {
             channel: ChannelName::new("C").unwrap(),
             generation: 1,
             last_committed: 1,
@@ -91,7 +94,7 @@ mod tests {
             partner: (partner, QueueManagerId::default()),
             release,
         };
-        vec![(AskId(ask), request)]
+        vec![(AskId(ask), request.into())]
     }
 
     fn asks(requests: Requests) -> Vec<u64> {

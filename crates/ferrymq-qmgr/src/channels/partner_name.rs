@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use ferrymq_engine::Reply;
+use ferrymq_engine::ChannelRecords;
 use ferrymq_types::{ChannelName, QueueManagerId, QueueManagerName};
 use tracing::warn;
 
@@ -18,13 +18,10 @@ pub(crate) struct Partners(Mutex<Arc<PartnerMap>>);
 
 impl Partners {
     /// Starts with the partners in the stored channel rows.
-    pub(super) fn recover(&self, rows: &Reply) {
-        let Reply::Channels {
+    pub(super) fn recover(&self, rows: &ChannelRecords) {
+        let ChannelRecords {
             senders, receivers, ..
-        } = rows
-        else {
-            return;
-        };
+        } = rows;
         let sent_to = senders.iter().filter(|row| row.reset_to.is_none());
         let sent_to = sent_to.filter_map(|row| Some((&row.channel, row.only_partner()?.clone())));
         let received = receivers

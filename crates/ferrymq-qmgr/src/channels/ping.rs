@@ -4,7 +4,7 @@ use core::fmt;
 
 use bytes::Bytes;
 use ferrymq_channel::{Address, Close, CloseReason, SenderConfig, predict_sequence_error};
-use ferrymq_engine::{Reply, Request, sender_row_at_start};
+use ferrymq_engine::{request, sender_row_at_start};
 use ferrymq_objects::{QueueManager, SenderChannel};
 use ferrymq_types::{ChannelName, ReasonCode, ReceiverRow, SenderRow, mqrccf};
 
@@ -12,7 +12,7 @@ use crate::channels::Dialer;
 use crate::channels::locator::{Destination, Locator};
 use crate::channels::sender_task::CONNECT_TIMEOUT;
 use crate::channels::wire;
-use crate::engine_thread::handle::{QueueManagerHandle, unexpected};
+use crate::engine_thread::handle::QueueManagerHandle;
 use crate::schema::channel::v1 as pb;
 use crate::schema::channel::v1::channel_client::ChannelClient;
 use crate::text::with_causes;
@@ -137,11 +137,8 @@ pub(crate) async fn ping(
 }
 
 async fn rows(handle: &QueueManagerHandle) -> Result<(Vec<SenderRow>, Vec<ReceiverRow>), String> {
-    let failure = match handle.connect().ask(Request::ChannelRows).await {
-        Ok(Reply::Channels {
-            senders, receivers, ..
-        }) => return Ok((senders, receivers)),
-        Ok(_) => unexpected(),
+    let failure = match handle.connect().ask(request::ChannelRows).await {
+        Ok(rows) => return Ok((rows.senders, rows.receivers)),
         Err(failure) => failure,
     };
     Err(format!(

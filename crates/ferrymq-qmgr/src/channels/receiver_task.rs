@@ -9,7 +9,7 @@ use ferrymq_channel::{
     Answer, AskId, Bind, ChannelState, Close, CloseReason, DeadLetterSetting, ReceiverConfig,
     ReceiverEffect, ReceiverFrame, ReceiverInput, ReceiverMca, ReceiverTimer, SenderFrame,
 };
-use ferrymq_engine::{Failure, Request};
+use ferrymq_engine::{Failure, Request, request};
 use ferrymq_objects::{QueueManager, ReceiverChannel};
 use ferrymq_types::Timestamp;
 use futures::future::BoxFuture;
@@ -321,8 +321,11 @@ impl Running {
             self.connected && !self.is_stopping && !self.conversation.responses.is_closed();
         let room = self.conversation.connection.queue_manager().room();
         // The commit of the open batch waits for this small one.
-        let is_awaited =
-            self.has_open_batch && matches!(request, Request::PutReceived { begin: Some(_), .. });
+        let is_awaited = self.has_open_batch
+            && matches!(
+                request,
+                Request::PutReceived(request::PutReceived { begin: Some(_), .. })
+            );
         may_wait && !is_awaited && room.holds_back(request)
     }
 
@@ -333,10 +336,11 @@ impl Running {
             && let Some((ask, request)) = self.held.pop_front()
         {
             match request {
-                Request::Begin { .. } | Request::PutReceived { begin: Some(_), .. } => {
+                Request::Begin(_)
+                | Request::PutReceived(request::PutReceived { begin: Some(_), .. }) => {
                     self.has_open_batch = true;
                 }
-                Request::CommitReceived { .. } | Request::BackOut { .. } => {
+                Request::CommitReceived(_) | Request::BackOut(_) => {
                     self.has_open_batch = false;
                 }
                 _ => {}
@@ -350,8 +354,7 @@ impl Running {
                 Err(failure) => self.answers.push(failed(ask, failure)),
             }
             // Puts may be slowed, and what is before them must not wait for that.
-            let is_commit =
-                |(_, next): &(_, Request)| matches!(next, Request::CommitReceived { .. });
+            let is_commit = |(_, next): &(_, Request)| matches!(next, Request::CommitReceived(_));
             if !self.held.front().is_some_and(is_commit) {
                 self.start(std::mem::take(&mut asks), std::mem::take(&mut requests))
                     .await;
@@ -366,7 +369,7 @@ impl Running {
         let changes_numbers = requests.iter().any(|request| {
             matches!(
                 request,
-                Request::OpenReceiver { .. } | Request::CommitReceived { .. }
+                Request::OpenReceiver(_) | Request::CommitReceived(_)
             )
         });
         let _passage = if changes_numbers {

@@ -1,12 +1,11 @@
 //! What a change of definitions means for failed messages.
 
-use ferrymq_engine::{DeadLetterReply, DeadLetterRequest, Failure};
+use ferrymq_engine::{Failure, Reply, Request, request};
 use ferrymq_mqsc::{Answer, dead_letter_problem, exclusive_model_problem, exposed_by};
 use ferrymq_objects::{Action, AttributeValue, ObjectKind, OperatorMessage};
 use ferrymq_types::QueueName;
 
 use super::{Executor, changed_object};
-use crate::engine_thread::dead_letters::ask;
 
 impl Executor<'_> {
     /// The warnings for queues that an applied action leaves open to applications, and for a backout queue that does not exist.
@@ -72,16 +71,14 @@ impl Executor<'_> {
         let Some(((_, name), request)) = changed_object(action).zip(engine_request(action)) else {
             return Ok(None);
         };
-        let (id, text) = match ask(&self.local.handle.connect(), request).await? {
-            DeadLetterReply::Overdue(count @ 1..) => (
+        let (id, text) = match self.local.handle.connect().ask(request).await? {
+            Reply::Overdue(count @ 1..) => (
                 "FMQ8302W",
                 format!(
                     "{count} dead letters are older than DLQEXPIRY and are being removed. For one day, `ferrymq dlq undo --since TIME` restores them."
                 ),
             ),
-            DeadLetterReply::Released(true) => {
-                ("FMQ8303I", format!("Queue {name} is no longer faulted."))
-            }
+            Reply::Released(true) => ("FMQ8303I", format!("Queue {name} is no longer faulted.")),
             _ => return Ok(None),
         };
         Ok(Some(OperatorMessage { id, text }))
@@ -89,14 +86,14 @@ impl Executor<'_> {
 }
 
 /// What the engine must do for dead letters once an action is applied.
-pub(super) fn engine_request(action: &Action) -> Option<DeadLetterRequest> {
+pub(super) fn engine_request(action: &Action) -> Option<Request> {
     // Scripts repeat `DEFINE ... GET(ENABLED) REPLACE` at every start; that is no decision about a fault.
     let enables_get = matches!(action, Action::Alter { attributes, .. } if attributes.get("GET").and_then(AttributeValue::as_str) == Some("ENABLED"));
     match changed_object(action)? {
-        (ObjectKind::Redelivery, _) => Some(DeadLetterRequest::TakeOverdue),
+        (ObjectKind::Redelivery, _) => Some(request::TakeOverdue.into()),
         (ObjectKind::LocalQueue, name) if enables_get => QueueName::new(name)
             .ok()
-            .map(DeadLetterRequest::ReleaseFault),
+            .map(|name| request::ReleaseFault(name).into()),
         _ => None,
     }
 }

@@ -2,7 +2,7 @@
 
 use std::cell::LazyCell;
 
-use ferrymq_engine::{Failure, TopicRequest, hears_cluster, spans_cluster};
+use ferrymq_engine::{Failure, hears_cluster, request, spans_cluster};
 use ferrymq_mqsc::Answer;
 use ferrymq_objects::{
     Action, KeptKind, KeptName, Queue, QueueManager, SubscriptionTerms, TopicTree,
@@ -132,8 +132,8 @@ impl Executor<'_> {
         let Some((last, _)) = needy.last() else {
             return Ok(());
         };
-        let room = subscriptions::ask(&engine, TopicRequest::CheckRoomFor(needy.len())).await;
-        room.map(drop).map_err(|failure| (*last, failure))
+        let room = engine.ask(request::CheckRoomFor(needy.len())).await;
+        room.map_err(|failure| (*last, failure))
     }
 
     /// The subscription would miss no publication. Returns whether it is new.

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ferrymq_engine::{ClientRequest, Failure, InputUse, QueueStatistics, Reply, Request};
+use ferrymq_engine::{ChannelRecords, Failure, InputUse, QueueStatistics, request};
 use ferrymq_mqsc::{
     Answer, ChannelState, ChannelStatus, Diagnosis, Display, DisplayNoun, OpenObject, Pattern,
     QueueManagerStatus, QueueStatus, ReplicaSummary, RuntimeStatus,
 };
 use ferrymq_objects::{AuthorityObject, BASE_TOPIC, ObjectKind, QueueManager};
-use ferrymq_types::{ChannelName, QueueManagerName, QueueName, ReasonCode, Timestamp};
+use ferrymq_types::{ChannelName, QueueManagerName, QueueName, Timestamp};
 
 use super::channel_status::{
     application_status, channel_status, inactive_sender, last_error, saved_receiver, saved_sender,
@@ -19,7 +19,6 @@ use super::{Executor, rights, topics};
 use crate::authorities::Asker;
 use crate::balancing;
 use crate::channels::diagnose;
-use crate::engine_thread::handle::unexpected;
 
 /// The queue of a command that displays exactly one.
 pub(super) fn single_queue(display: &Display) -> Option<QueueName> {
@@ -146,9 +145,7 @@ impl Executor<'_> {
     }
 
     async fn open_queues(&self) -> Result<Vec<OpenObject>, Failure> {
-        let Reply::OpenQueues(open) = self.ask(Request::OpenQueues).await? else {
-            return Err(ReasonCode::UNEXPECTED_ERROR.into());
-        };
+        let open = self.ask(request::OpenQueues).await?;
         let shown = open
             .into_iter()
             .map(|(connection, name, options)| OpenObject {
@@ -195,24 +192,17 @@ impl Executor<'_> {
             // A channel's definition shows nothing of its transmission queue.
             BTreeMap::new()
         } else {
-            let statistics = match single_queue(display) {
-                Some(name) => Request::Client(ClientRequest::StatisticsOf(name)),
-                None => Request::QueueStatistics { beginning },
-            };
-            let Reply::Queues(queues) = self.ask(statistics).await? else {
-                return Err(unexpected());
-            };
-            queues
+            match single_queue(display) {
+                Some(name) => self.ask(request::StatisticsOf(name)).await?,
+                None => self.ask(request::QueueStatistics { beginning }).await?,
+            }
         };
-        let Reply::Channels {
+        let ChannelRecords {
             senders,
             receivers,
             stopped,
             ..
-        } = self.ask(Request::ChannelRows).await?
-        else {
-            return Err(unexpected());
-        };
+        } = self.ask(request::ChannelRows).await?;
         let instances = self.local.channels.statuses();
         let mut diagnosis = match display.noun {
             DisplayNoun::QueueStatus | DisplayNoun::ChannelStatus { .. } => {

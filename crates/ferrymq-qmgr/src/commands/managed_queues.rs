@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ferrymq_engine::{MoveTo, Reply, Request};
+use ferrymq_engine::{MoveTo, request};
 use ferrymq_mqsc::Answer;
 use ferrymq_objects::{
     Action, AttributeValue, Definitions, DeleteKind, KeptKind, KeptName, KeptObject, ObjectKind,
@@ -160,8 +160,7 @@ impl Executor<'_> {
     /// Empty if the queue manager does not answer, which also fails the command.
     async fn backlogs(&self) -> Vec<Backlog> {
         let beginning = "SYSTEM.MANAGED.DURABLE.".to_owned();
-        let Ok(Reply::Queues(mut queues)) = self.ask(Request::QueueStatistics { beginning }).await
-        else {
+        let Ok(mut queues) = self.ask(request::QueueStatistics { beginning }).await else {
             return Vec::new();
         };
         queues.retain(|_, queue| queue.depth > 0);

@@ -6,7 +6,7 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use ferrymq_engine::{Closing, Reply, Request};
+use ferrymq_engine::{Ask, ChannelRecords, Closing, request};
 use ferrymq_mqsc::Answer;
 use ferrymq_objects::{Action, DefinitionKey, Definitions, ObjectClass, OperatorMessage};
 use ferrymq_types::{ChannelName, QueueManagerName, QueueName, ReasonCode, mqrccf};
@@ -103,7 +103,7 @@ pub(crate) async fn run_step(
     }
 }
 
-async fn ask(local: &LocalQueueManager, request: Request) -> Result<Reply, ReasonCode> {
+async fn ask<A: Ask>(local: &LocalQueueManager, request: A) -> Result<A::Reply, ReasonCode> {
     let reply = local.handle.connect().ask(request).await;
     reply.map_err(|failure| failure.reason)
 }
@@ -113,9 +113,7 @@ pub(super) async fn check_resolved(
     local: &LocalQueueManager,
     channel: &str,
 ) -> Result<(), ReasonCode> {
-    let Reply::Channels { senders, .. } = ask(local, Request::ChannelRows).await? else {
-        return Err(ReasonCode::UNEXPECTED_ERROR);
-    };
+    let ChannelRecords { senders, .. } = ask(local, request::ChannelRows).await?;
     let mut rows = senders.iter();
     if rows.any(|row| row.channel.as_str() == channel && !row.in_doubt.is_empty()) {
         return Err(ReasonCode::CHANNEL_INDOUBT);

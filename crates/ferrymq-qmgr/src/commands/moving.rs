@@ -1,6 +1,6 @@
 //! `MOVE QLOCAL`.
 
-use ferrymq_engine::{Failure, Move, MoveExpiry, MoveFilter, MoveTo, Reply, Request};
+use ferrymq_engine::{Failure, Move, MoveExpiry, MoveFilter, MoveTo, request};
 use ferrymq_mqsc::Answer;
 use ferrymq_objects::{CommandError, Queue};
 use ferrymq_types::{QueueName, ReasonCode, Sequence};
@@ -74,10 +74,8 @@ impl Executor<'_> {
         };
         let mut moved = Moved::default();
         loop {
-            let request = Request::Move(Box::new(order.clone()));
-            let Reply::MovedPage(page) = connection.ask(request).await? else {
-                return Err(ReasonCode::UNEXPECTED_ERROR.into());
-            };
+            let request = request::MovePage(Box::new(order.clone()), None);
+            let (page, _) = connection.ask(request).await?;
             ferrymq_store::crash_point("move.after_page");
             moved.count = moved.count.saturating_add(page.moved);
             moved.locked = moved.locked.saturating_add(page.skipped);
@@ -116,19 +114,16 @@ impl Executor<'_> {
 
 pub(crate) async fn depth(local: &LocalQueueManager, queue: &QueueName) -> Result<u64, Failure> {
     let beginning = queue.to_string();
-    match local
+    let queues = local
         .handle
         .connect()
-        .ask(Request::QueueStatistics { beginning })
-        .await?
-    {
-        Reply::Queues(queues) => match queues.get(queue) {
-            Some(found) => Ok(found.depth),
-            None => Err(Failure {
-                reason: ReasonCode::UNKNOWN_OBJECT_NAME,
-                object: Some(queue.to_string()),
-            }),
-        },
-        _ => Err(ReasonCode::UNEXPECTED_ERROR.into()),
+        .ask(request::QueueStatistics { beginning })
+        .await?;
+    match queues.get(queue) {
+        Some(found) => Ok(found.depth),
+        None => Err(Failure {
+            reason: ReasonCode::UNKNOWN_OBJECT_NAME,
+            object: Some(queue.to_string()),
+        }),
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ferrymq_engine::{ClientRequest, Failure, Reply, Request};
+use ferrymq_engine::{Failure, request};
 use ferrymq_mqsc::Answer;
 use ferrymq_objects::{
     Action, Definitions, LocalQueue, ObjectKind, OperatorMessage, Queue, QueueManager,
@@ -38,10 +38,8 @@ impl ReserveKeyIndex {
         memory: &Memory,
     ) -> Result<String, Failure> {
         let queue = QueueName::new(&self.queue).map_err(|_| unexpected())?;
-        let request = Request::Client(ClientRequest::StatisticsOf(queue.clone()));
-        let Reply::Queues(queues) = handle.connect().ask(request).await? else {
-            return Err(unexpected());
-        };
+        let request = request::StatisticsOf(queue.clone());
+        let queues = handle.connect().ask(request).await?;
         let depth = queues.get(&queue).map_or(0, |found| found.depth);
         let keys = if self.has_one_key {
             depth.min(1)

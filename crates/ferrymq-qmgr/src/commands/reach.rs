@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ferrymq_engine::{DeadLetterReply, DeadLetterRequest};
+use ferrymq_engine::request;
 use ferrymq_mqsc::{Answer, Remainder, Statement, Suspensions, queue_to_empty};
 use ferrymq_objects::{Action, OperatorMessage, QueueManager};
 use ferrymq_proto::admin_v1::CountMessagesRequest;
@@ -12,7 +12,6 @@ use ferrymq_types::{QueueName, ReasonCode};
 use futures::future::join_all;
 
 use super::{CommandServer, Executor, depth};
-use crate::engine_thread::dead_letters::ask;
 
 /// The command is done by then, so it does not wait long for a member's depth.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -150,11 +149,9 @@ impl Executor<'_> {
         let (host, name) = (self.server.host(), &member.attributes.name);
         let down = ReasonCode::Q_MGR_NOT_AVAILABLE;
         if let Some(local) = self.server.queue_managers().local(name) {
-            let request = DeadLetterRequest::CountStates(queue.clone());
-            let reply = ask(&local.handle.connect(), request).await;
-            let DeadLetterReply::StateCounts(it) = reply.map_err(|it| it.reason)? else {
-                return Err(down);
-            };
+            let request = request::CountStates(queue.clone());
+            let reply = local.handle.connect().ask(request).await;
+            let it = reply.map_err(|it| it.reason)?;
             return Ok(it.ready + it.locked + it.delayed + it.scheduled + it.held);
         }
         let node = if host.is_replicated(name) {

@@ -1,6 +1,6 @@
 //! Commands about topics and subscriptions. Subscriptions of applications are known to their queue manager alone.
 
-use ferrymq_engine::{Failure, Reply, Request, TopicStatus};
+use ferrymq_engine::{Failure, TopicStatus, request};
 use ferrymq_mqsc::{
     Answer, Display, DisplayNoun, PublisherStatus, SubscriptionStatus, TopicRuntime,
 };
@@ -75,10 +75,8 @@ impl Executor<'_> {
     }
 
     pub(super) async fn topic_status(&self) -> Result<TopicStatus, Failure> {
-        match self.ask(Request::TopicStatus).await? {
-            Reply::Topics(status) => Ok(*status),
-            _ => Err(ReasonCode::UNEXPECTED_ERROR.into()),
-        }
+        let status = self.ask(request::TopicStatus).await?;
+        Ok(*status)
     }
 
     /// What DISPLAY shows of topics and subscriptions.
@@ -135,7 +133,7 @@ impl Executor<'_> {
                 );
             }
         };
-        let request = Request::ClearRetained {
+        let request = request::ClearRetained {
             topic: topic.clone(),
             who: self.who.to_owned(),
         };
@@ -203,7 +201,7 @@ impl Executor<'_> {
 
     /// Ends an application's subscription. `None` if no member has one of this name.
     async fn unsubscribe(&self, name: &str) -> Option<Answer> {
-        let request = Request::DeleteSubscription {
+        let request = request::DeleteSubscription {
             name: name.to_owned(),
         };
         match self.ask(request).await {
@@ -237,7 +235,7 @@ impl Executor<'_> {
             return Ok(());
         }
         let subscription = name.clone();
-        match self.ask(Request::GiveRetained { subscription }).await {
+        match self.ask(request::GiveRetained { subscription }).await {
             // There was nothing; or the subscription is gone again.
             Err(Failure {
                 reason: ReasonCode::NO_RETAINED_MSG | ReasonCode::NO_SUBSCRIPTION,

@@ -7,8 +7,7 @@ use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use ferrymq_engine::{
-    Browse, BrowseStep, Browsed, ClientReply, ConnectionId, Failure, Input, Reply, Request,
-    RequestId,
+    Browse, BrowseStep, Browsed, ConnectionId, Failure, Input, Reply, Request, RequestId,
 };
 use ferrymq_types::Position;
 use rustc_hash::FxHashMap;
@@ -63,11 +62,7 @@ impl Page {
     }
 
     fn into_answer(self, id: RequestId) -> Answer {
-        (
-            id,
-            self.after,
-            Ok(Reply::Client(ClientReply::BrowsePage(self.messages))),
-        )
+        (id, self.after, Ok(Reply::BrowsePage(self.messages)))
     }
 }
 

@@ -65,7 +65,7 @@ impl EngineClock {
         let Some((step, _)) = recent else { return };
         let puts = match request {
             Request::Put(put) => std::slice::from_mut(&mut **put),
-            Request::PutReceived { puts, .. } => puts.as_mut_slice(),
+            Request::PutReceived(received) => received.puts.as_mut_slice(),
             _ => return,
         };
         for at in puts

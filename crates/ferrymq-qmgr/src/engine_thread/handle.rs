@@ -5,7 +5,9 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
-use ferrymq_engine::{ChannelHealth, ConnectionId, Failure, Input, Reply, Request, RequestId};
+use ferrymq_engine::{
+    Ask, ChannelHealth, ConnectionId, Failure, Input, Reply, Request, RequestId, request,
+};
 use ferrymq_objects::{Enabled, QueueManager};
 use ferrymq_store::StoreError;
 use ferrymq_types::{
@@ -20,9 +22,9 @@ use super::dynamic_names::DynamicNames;
 use crate::answers::{Answers, CallTag, Kind};
 use crate::authority_cache::Authorities;
 use crate::clock::Clock;
+use crate::engine_thread::Conversion;
 use crate::engine_thread::admission::{Admission, Producer, Reservation};
 use crate::engine_thread::put_delay::PutDelay;
-use crate::engine_thread::{Conversion, read_only};
 use crate::home_view::{HomeView, LocalHomes};
 use crate::instances::Instances;
 use crate::memory::{Room, put_bytes};
@@ -81,7 +83,7 @@ pub(crate) struct Asking {
     pub(crate) id: RequestId,
     pub(crate) request: Request,
     pub(crate) answer: AnswerTo,
-    /// A browse is repeated for up to this many messages, and answered with `ClientReply::BrowsePage` if it finds any.
+    /// A browse is repeated for up to this many messages, and answered with `Reply::BrowsePage` if it finds any.
     pub(crate) page: Option<u32>,
 }
 
@@ -257,8 +259,8 @@ impl QueueManagerHandle {
             (new, old) => new.is_none() && old.is_none(),
         };
         if !is_known {
-            let request = ferrymq_engine::ClientRequest::SetHomes(table);
-            self.connect().tell(Request::Client(request));
+            let request = request::SetHomes(table);
+            self.connect().tell(request);
         }
         self.homes().publish(view, index);
     }
@@ -274,7 +276,7 @@ impl QueueManagerHandle {
         drop(
             self.shared
                 .jobs
-                .send(Job::Input(Input::Happened(Box::new(event)))),
+                .send(Job::Input(Input::PublishEvent(Box::new(event)))),
         );
     }
 
@@ -486,17 +488,24 @@ impl Connection {
     ///
     /// # Errors
     /// The failure of the engine; 9007 if the queue manager stops.
-    pub(crate) async fn ask(&self, request: Request) -> Result<Reply, Failure> {
-        let is_read_only = read_only::is_read_only(&request);
+    pub(crate) async fn ask<A: Ask>(&self, request: A) -> Result<A::Reply, Failure> {
+        A::reply(self.ask_any(request.into()).await?).ok_or_else(unexpected)
+    }
+
+    async fn ask_any(&self, request: Request) -> Result<Reply, Failure> {
+        let is_read_only = request.is_read_only();
         let (asked, answer) = self.start(request).await?;
         let reply = answer.await.map_err(|_| stopping());
         asked.answered();
-        reply?.map_err(|failure| read_only::reported(failure, is_read_only))
+        reply?.map_err(|failure| reported(failure, is_read_only))
     }
 
     /// Sends the request, in order after those sent before, and leaves waiting to the caller.
-    pub(crate) async fn start(&self, request: Request) -> Result<(Asked, Answering), Failure> {
-        let mut started = self.start_all(vec![request], None).await?;
+    pub(crate) async fn start(
+        &self,
+        request: impl Into<Request>,
+    ) -> Result<(Asked, Answering), Failure> {
+        let mut started = self.start_all(vec![request.into()], None).await?;
         started.pop().ok_or_else(stopping)
     }
 
@@ -588,7 +597,7 @@ impl Connection {
     pub(crate) fn run_as(&self, user: &ferrymq_authority::User) {
         let name = &user.name;
         let user_fits = name.len() <= 64 && name.trim() == name && !name.contains(char::is_control);
-        let request = ferrymq_engine::ClientRequest::RunAs {
+        let request = request::RunAs {
             user: if user_fits {
                 name.clone()
             } else {
@@ -596,7 +605,7 @@ impl Connection {
             },
             administrator: user.administrator,
         };
-        self.tell(Request::Client(request));
+        self.tell(request);
     }
 
     /// As [`Connection::introduce`], for a connection of one call: only if an event may come of it.
@@ -652,10 +661,10 @@ impl Connection {
     }
 
     /// Sends a request whose answer nobody needs. Unlike an answer, it makes no replica confirm its lead.
-    pub(crate) fn tell(&self, request: Request) {
+    pub(crate) fn tell(&self, request: impl Into<Request>) {
         let input = Input::Requests {
             connection: self.id,
-            requests: vec![(self.request_ids(1), request)],
+            requests: vec![(self.request_ids(1), request.into())],
         };
         // A failure means that the engine has stopped.
         drop(self.handle.shared.jobs.send(Job::Input(input)));
@@ -714,7 +723,37 @@ pub(crate) fn stopping() -> Failure {
     Failure::from(ReasonCode::STOPPING)
 }
 
-/// The engine answered with another kind of reply than the request has: a fault of ours, told and not hidden.
+/// An internal error: a task has failed, or data of this node or another member cannot be decoded.
 pub(crate) fn unexpected() -> Failure {
     Failure::from(ReasonCode::UNEXPECTED_ERROR)
+}
+
+/// The failure of a request as its caller sees it. A request that changes nothing is never in doubt.
+fn reported(failure: Failure, is_read_only: bool) -> Failure {
+    if is_read_only && failure.reason == ReasonCode::IN_DOUBT {
+        return ReasonCode::Q_MGR_NOT_AVAILABLE.into();
+    }
+    failure
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn regression_only_a_change_is_in_doubt() {
+        let id = UnitOfWorkId::new([1; 16]);
+        let unavailable = ReasonCode::Q_MGR_NOT_AVAILABLE;
+        for (request, reason) in [
+            (Request::from(request::ChannelRows), unavailable),
+            (Request::from(request::DeadLetterStatistics), unavailable),
+            (
+                Request::from(request::Commit { id, failures: None }),
+                ReasonCode::IN_DOUBT,
+            ),
+        ] {
+            let failure = reported(ReasonCode::IN_DOUBT.into(), request.is_read_only());
+            assert_eq!(failure.reason, reason);
+        }
+    }
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use ferrymq_engine::{ClientRequest, Failure, Reply, Request};
+use ferrymq_engine::{Failure, request};
 use ferrymq_types::{QueueManagerName, ReasonCode, UnitOfWorkId, UnitOfWorkOutcome};
 
 use super::Homes;
@@ -86,30 +86,27 @@ impl FindPut {
         let mut report = PutReport::default();
         for (index, token) in (0..TOKENS).zip(&self.tokens) {
             let id = UnitOfWorkId::new(token.as_slice().try_into().map_err(|_| unexpected())?);
-            let mut found = outcome(handle, ClientRequest::Inquire { id }).await?;
+            let (mut found, is_open) = handle.connect().ask(request::InquireOutcome { id }).await?;
+            if is_open {
+                // The token of a put is never an open unit of work.
+                return Err(unexpected());
+            }
             if found.is_none() && report.unused.is_none() {
                 report.unused = Some(index);
                 if self.fences {
                     let age = Duration::ZERO;
-                    found = outcome(handle, ClientRequest::Resolve { id, age }).await?;
+                    found = handle
+                        .connect()
+                        .ask(request::ResolveOutcome { id, age })
+                        .await?;
                 }
             }
-            if found == Some(UnitOfWorkOutcome::Committed) {
+            if found.is_some_and(|row| row.outcome == UnitOfWorkOutcome::Committed) {
                 report.is_stored = true;
                 break;
             }
         }
         Ok(report)
-    }
-}
-
-async fn outcome(
-    handle: &QueueManagerHandle,
-    request: ClientRequest,
-) -> Result<Option<UnitOfWorkOutcome>, Failure> {
-    match handle.connect().ask(Request::Client(request)).await? {
-        Reply::UnitOfWork(row) => Ok(row.map(|it| it.outcome)),
-        _ => Err(unexpected()),
     }
 }
 

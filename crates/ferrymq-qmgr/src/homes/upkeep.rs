@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ferrymq_engine::{Failure, HomeUse, InputUse, Reply, Request};
+use ferrymq_engine::{Failure, HomeUse, InputUse, request};
 use ferrymq_objects::{DefaultInputUse, Queue};
 use ferrymq_types::{Home, HomeChange, HomeKey, HomeState};
 use tokio::task::coop::consume_budget;
@@ -33,7 +33,7 @@ pub(crate) async fn run(homes: Homes) {
 
 /// Exclusive input may be older than the cluster's homes, or than the membership.
 async fn claim_open_queues(homes: &Homes) {
-    let Ok(Reply::OpenQueues(open)) = homes.handle.connect().ask(Request::OpenQueues).await else {
+    let Ok(open) = homes.handle.connect().ask(request::OpenQueues).await else {
         return;
     };
     for (_, queue, options) in open {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ferrymq_engine::{ClientReply, ClientRequest, Failure, HomeUse, Reply, Request};
+use ferrymq_engine::{Failure, HomeUse, request};
 use ferrymq_types::{Home, HomeKey, QueueManagerName};
 
 use super::Homes;
@@ -80,10 +80,8 @@ pub(crate) async fn local_uses(
         };
         held.push((is_home && handle.homes().is_held(key)).then_some(kind));
     }
-    let request = Request::Client(ClientRequest::HomeUse(keys));
-    let Reply::Client(ClientReply::HomeUse(found)) = handle.connect().ask(request).await? else {
-        return Err(unexpected());
-    };
+    let request = request::HomeUse(keys);
+    let found = handle.connect().ask(request).await?;
     let both = held.into_iter().zip(found);
     Ok(both
         .map(|(held, found)| {

@@ -342,9 +342,8 @@ mod tests {
     fn the_depth_of_a_replicated_queue_manager_stops_applications_and_then_channels() {
         let room = Room::new(using(10));
         let cap = room.memory().sizes().replicated_messages();
-        let batch = Request::Begin {
-            id: UnitOfWorkId::new([1; 16]),
-        };
+        let id = UnitOfWorkId::new([1; 16]);
+        let batch = Request::from(ferrymq_engine::request::Begin { id });
         for (depth, pressure, holds_channels) in [
             (cap - 1, Pressure::None, false),
             (cap, Pressure::RefusePuts, false),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use ferrymq_engine::{DeadLetterRequest, Put, Request};
+use ferrymq_engine::{Put, Request, request};
 
 use super::{Memory, Pressure, REFUSE_PERCENT};
 
@@ -18,18 +18,12 @@ pub(crate) fn put_bytes(request: &Request) -> u64 {
     };
     match request {
         Request::Put(put) => bytes(put),
-        Request::PutReceived { puts, .. } => puts.iter().map(bytes).sum(),
-        Request::DeadLetters(request) => match &**request {
-            DeadLetterRequest::Import { messages, .. } => messages
-                .iter()
-                .map(|message| message.total_length() as u64 + PUT_OVERHEAD_BYTES)
-                .sum(),
-            DeadLetterRequest::ImportScheduled { messages, .. } => messages
-                .iter()
-                .map(|(message, _)| message.total_length() as u64 + PUT_OVERHEAD_BYTES)
-                .sum(),
-            _ => 0,
-        },
+        Request::PutReceived(received) => received.puts.iter().map(bytes).sum(),
+        Request::Import(import) => import
+            .messages
+            .iter()
+            .map(|(message, _)| message.total_length() as u64 + PUT_OVERHEAD_BYTES)
+            .sum(),
         _ => 0,
     }
 }
@@ -68,9 +62,9 @@ impl Room {
     /// Whether this request of a receiving channel must wait. A batch that has begun goes on, because its commit frees memory.
     pub(crate) fn holds_back(&self, request: &Request) -> bool {
         let is_in_batch = match request {
-            Request::Begin { .. } => false,
+            Request::Begin(_) => false,
             Request::Put(put) => put.syncpoint.is_some(),
-            Request::PutReceived { begin, puts } => {
+            Request::PutReceived(request::PutReceived { begin, puts }) => {
                 begin.is_none() && puts.iter().any(|put| put.syncpoint.is_some())
             }
             _ => return false,

@@ -1,11 +1,11 @@
 //! XA branches that wait for their transaction manager.
 
-use ferrymq_engine::{ClientReply, ClientRequest, Failure, Reply, Request};
+use ferrymq_engine::{Failure, request};
 use ferrymq_types::Timestamp;
 
 use super::measures::{age, gauge, number};
 use super::reading::{Labels, Metric, Reading};
-use crate::engine_thread::handle::{Connection, unexpected};
+use crate::engine_thread::handle::Connection;
 
 const BRANCHES: Metric = gauge(
     "xa_branches",
@@ -22,10 +22,7 @@ pub(super) async fn add(
     labels: &impl Fn(Labels) -> Labels,
     reading: &mut Reading,
 ) -> Result<(), Failure> {
-    let request = Request::Client(ClientRequest::BranchCounts);
-    let Reply::Client(ClientReply::BranchCounts(counts)) = connection.ask(request).await? else {
-        return Err(unexpected());
-    };
+    let counts = connection.ask(request::BranchCounts).await?;
     for (state, count) in [("prepared", counts.prepared), ("heuristic", counts.forced)] {
         reading.add(
             BRANCHES,

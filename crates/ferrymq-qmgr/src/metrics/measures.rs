@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_deadletter::{Alert, fits};
 use ferrymq_engine::{
-    DeadLetterStatistics, Failure, QueueStatistics, REMOVED_QUEUE, RaisedAlert, Reply, Request,
+    DeadLetterStatistics, Failure, QueueStatistics, REMOVED_QUEUE, RaisedAlert, request,
 };
 use ferrymq_metadata::Role;
 use ferrymq_objects::Usage;
@@ -16,7 +16,7 @@ use super::reading::{Kind, Labels, Metric, Reading};
 use super::subscriptions::Subscriptions;
 use crate::commands::channel_state;
 use crate::config::MetricsSection;
-use crate::engine_thread::handle::{Connection, unexpected};
+use crate::engine_thread::handle::Connection;
 use crate::queue_managers::LocalQueueManager;
 use crate::queue_managers::QueueManagers;
 
@@ -287,13 +287,9 @@ async fn of_queue_manager(
 ) -> Result<Queues, Failure> {
     let host = queue_managers.host();
     let connection = local.handle.connect();
-    let Reply::Alerts(raised) = connection.ask(Request::Alerts).await? else {
-        return Err(unexpected());
-    };
-    let Reply::Jobs(jobs) = connection.ask(Request::Jobs).await? else {
-        return Err(unexpected());
-    };
-    let dead = crate::engine_thread::dead_letters::statistics(&connection).await?;
+    let raised = connection.ask(request::Alerts).await?;
+    let jobs = connection.ask(request::Jobs).await?;
+    let dead = *connection.ask(request::DeadLetterStatistics).await?;
     let name = local.handle.name().to_string();
     let labels = |more| labels_of(&name, more);
     let section = &host.config().metrics;
@@ -325,10 +321,7 @@ async fn queue_statistics(
     connection: &Connection,
 ) -> Result<BTreeMap<QueueName, QueueStatistics>, Failure> {
     let beginning = String::new();
-    match in_time(connection.ask(Request::QueueStatistics { beginning })).await? {
-        Reply::Queues(queues) => Ok(queues),
-        _ => Err(unexpected()),
-    }
+    in_time(connection.ask(request::QueueStatistics { beginning })).await
 }
 
 fn labels_of(queue_manager: &str, more: Labels) -> Labels {

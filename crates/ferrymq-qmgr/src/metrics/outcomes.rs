@@ -1,10 +1,10 @@
 //! The window in which a repeated put is recognised.
 
-use ferrymq_engine::{ClientReply, ClientRequest, Failure, Reply, Request};
+use ferrymq_engine::{Failure, request};
 
 use super::measures::gauge;
 use super::reading::{Labels, Metric, Reading};
-use crate::engine_thread::handle::{Connection, unexpected};
+use crate::engine_thread::handle::Connection;
 
 const WINDOW: Metric = gauge(
     "outcome_window_seconds",
@@ -16,10 +16,7 @@ pub(super) async fn add(
     labels: Labels,
     reading: &mut Reading,
 ) -> Result<(), Failure> {
-    let request = Request::Client(ClientRequest::OutcomeWindow);
-    let Reply::Client(ClientReply::OutcomeWindow(window)) = connection.ask(request).await? else {
-        return Err(unexpected());
-    };
+    let window = connection.ask(request::OutcomeWindow).await?;
     reading.add(WINDOW, labels, window.as_secs_f64());
     Ok(())
 }

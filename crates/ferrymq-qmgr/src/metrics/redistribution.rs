@@ -1,10 +1,10 @@
 //! Messages that moved to other members of a uniform cluster.
 
-use ferrymq_engine::{ClientReply, ClientRequest, Failure, Reply, Request};
+use ferrymq_engine::{Failure, request};
 
 use super::measures::{counter, number};
 use super::reading::{Labels, Metric, Reading};
-use crate::engine_thread::handle::{Connection, unexpected};
+use crate::engine_thread::handle::Connection;
 
 const SENT: Metric = counter(
     "queue_redistributed",
@@ -23,10 +23,7 @@ pub(super) async fn add(
     labels: &impl Fn(Labels) -> Labels,
     reading: &mut Reading,
 ) -> Result<(), Failure> {
-    let request = Request::Client(ClientRequest::MoveCounts);
-    let Reply::Client(ClientReply::MoveCounts(queues)) = connection.ask(request).await? else {
-        return Err(unexpected());
-    };
+    let queues = connection.ask(request::MoveCounts).await?;
     let wanted = queues.iter().filter(|(name, _)| is_wanted(name.as_str()));
     for (name, counts) in wanted.take(queues_max) {
         for (metric, count) in [(SENT, counts.sent), (RECALLED, counts.recalled)] {

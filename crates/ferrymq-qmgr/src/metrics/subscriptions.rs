@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use ferrymq_engine::{ClientReply, ClientRequest, Failure, QueueStatistics, Reply, Request};
+use ferrymq_engine::{Failure, QueueStatistics, request};
 use ferrymq_types::{QueueName, Subscriber, Timestamp};
 
 use super::measures::{OTHERS, age, gauge, number};
 use super::reading::{Labels, Metric, Reading};
-use crate::engine_thread::handle::{Connection, unexpected};
+use crate::engine_thread::handle::Connection;
 
 /// These come and go with connections, so series of their own would pile up in Prometheus.
 const NON_DURABLE: &str = "_non_durable";
@@ -34,13 +34,8 @@ pub(super) struct Subscriptions(BTreeMap<QueueName, Subscriber>);
 
 impl Subscriptions {
     pub(super) async fn read(connection: &Connection) -> Result<Self, Failure> {
-        match connection
-            .ask(Request::Client(ClientRequest::DurableQueues))
-            .await?
-        {
-            Reply::Client(ClientReply::DurableQueues(found)) => Ok(Self(found)),
-            _ => Err(unexpected()),
-        }
+        let found = connection.ask(request::DurableQueues).await?;
+        Ok(Self(found))
     }
 
     /// The name and topic under which a managed queue is exported; `None` for any other queue.

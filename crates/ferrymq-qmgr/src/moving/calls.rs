@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ferrymq_engine::{ClientRequest, Failure, HandOverRequest, Request};
+use ferrymq_engine::{Failure, request};
 use ferrymq_objects::Usage;
 use ferrymq_types::QueueName;
 
@@ -30,8 +30,7 @@ impl MemberCall for Flush {
 
 impl Flush {
     pub(crate) async fn answer(self, handle: &QueueManagerHandle) -> Result<(), Failure> {
-        let request = Request::Client(ClientRequest::FlushPaused);
-        handle.connect().ask(request).await.map(drop)
+        handle.connect().ask(request::FlushPaused).await
     }
 }
 
@@ -64,11 +63,7 @@ impl Prepare {
             return Ok(());
         };
         let name = QueueName::new(&self.queue).map_err(|_| unexpected())?;
-        let request = hand_over(HandOverRequest::ProvideQueue(name, usage));
-        handle.connect().ask(request).await.map(drop)
+        let request = request::ProvideQueue(name, usage);
+        handle.connect().ask(request).await
     }
-}
-
-pub(super) fn hand_over(request: HandOverRequest) -> Request {
-    Request::Client(ClientRequest::HandOver(Box::new(request)))
 }

@@ -5,14 +5,13 @@
 
 use std::time::Duration;
 
-use ferrymq_engine::{ClientReply, ClientRequest, Failure, HandOverRequest, Reply, Request};
+use ferrymq_engine::{Failure, request};
 use ferrymq_proto::storage::StoredRow as _;
 use ferrymq_types::{
     QueueManagerId, QueueManagerName, ReasonCode, Timestamp, UnitOfWorkId, UnitOfWorkOutcome,
     UnitOfWorkRow,
 };
 
-use super::calls::hand_over;
 use crate::engine_thread::handle::{QueueManagerHandle, unexpected};
 use crate::homes::Homes;
 use crate::replication::{MemberCall, Replication};
@@ -47,8 +46,8 @@ impl Outcomes {
 
     pub(crate) async fn answer(self, handle: &QueueManagerHandle) -> Result<(), Failure> {
         let horizon = Timestamp::from_millis(self.horizon_ms);
-        let request = hand_over(HandOverRequest::AdoptCommits(self.decoded()?, horizon));
-        handle.connect().ask(request).await.map(drop)
+        let request = request::AdoptCommits(self.decoded()?, horizon);
+        handle.connect().ask(request).await
     }
 }
 
@@ -73,17 +72,12 @@ impl Resolve {
     pub(crate) async fn answer(self, handle: &QueueManagerHandle) -> Result<Outcomes, Failure> {
         let (engine, age) = (handle.connect(), Duration::from_millis(self.age_ms));
         let id = unit(&self.member_id)?;
-        let Reply::UnitOfWork(Some(_)) = engine.ask(Request::GetUnitOfWork { id }).await? else {
+        if engine.ask(request::GetUnitOfWork { id }).await?.is_none() {
             return Err(ReasonCode::Q_MGR_NAME_ERROR.into());
-        };
-        let id = unit(&self.id)?;
-        match engine
-            .ask(Request::Client(ClientRequest::Resolve { id, age }))
-            .await?
-        {
-            Reply::UnitOfWork(row) => Ok(Outcomes::of(row.as_slice(), Timestamp::ZERO)),
-            _ => Err(unexpected()),
         }
+        let id = unit(&self.id)?;
+        let row = engine.ask(request::ResolveOutcome { id, age }).await?;
+        Ok(Outcomes::of(row.as_slice(), Timestamp::ZERO))
     }
 }
 
@@ -96,12 +90,7 @@ fn unit(bytes: &[u8]) -> Result<UnitOfWorkId, Failure> {
 pub(crate) async fn pass_on(homes: &Homes, heir: &QueueManagerName) -> Result<(), Failure> {
     let (engine, mut after) = (homes.handle().connect(), None);
     loop {
-        let page = engine
-            .ask(hand_over(HandOverRequest::Commits(after)))
-            .await?;
-        let Reply::Client(ClientReply::Commits(rows, horizon)) = page else {
-            return Err(unexpected());
-        };
+        let (rows, horizon) = engine.ask(request::ListCommits(after)).await?;
         let call = Outcomes::of(&rows, horizon);
         homes.replication().ask_member(heir, 0, &call).await?;
         after = rows.last().map(|row| row.id);

@@ -186,8 +186,11 @@ fn decode_names(names: &[String]) -> Option<BTreeSet<QueueName>> {
 }
 
 fn decode_backlogs(wire: &WireBacklogs) -> Option<Backlogs> {
-    let mut backlogs = Backlogs::default();
-    (backlogs.queues, backlogs.is_truncated) = (decode_names(&wire.queues)?, wire.is_truncated);
+    let mut backlogs = Backlogs {
+        queues: decode_names(&wire.queues)?,
+        is_truncated: wire.is_truncated,
+        ..Backlogs::default()
+    };
     for answer in &wire.answers {
         let queue = QueueName::new(&answer.queue).ok()?;
         let member = QueueManagerName::new(&answer.member).ok()?;

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-use ferrymq_engine::{Closing, Request};
+use ferrymq_engine::{Closing, request};
 use ferrymq_types::{ChannelName, ObjectId, QueueManagerName, QueueName, ReasonCode};
 use tokio::sync::{Mutex, OwnedMutexGuard};
 use tokio::time::sleep;
@@ -73,7 +73,7 @@ impl ClosedObjects {
         if !holds.iter().any(keeps) {
             match object.clone() {
                 Closable::Queue(queue) => {
-                    started = Some(connection.start(Request::ReopenQueue { queue }).await);
+                    started = Some(connection.start(request::ReopenQueue { queue }).await);
                 }
                 Closable::Sender(channel) => local.channels.reopen_sender(&channel),
             }
@@ -219,7 +219,7 @@ async fn close_in_engine(
     closing: Closing,
     who: String,
 ) -> Result<Closed, ReasonCode> {
-    let close = Request::CloseQueue {
+    let close = request::CloseQueue {
         queue,
         closing,
         who,

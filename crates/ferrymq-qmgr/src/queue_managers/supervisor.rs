@@ -4,7 +4,7 @@
 use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
 
-use ferrymq_engine::Request;
+use ferrymq_engine::request;
 use ferrymq_types::{QueueManagerId, QueueManagerName, QueueName, ReasonCode};
 use tokio::sync::oneshot;
 use tracing::{error, info, warn};
@@ -138,7 +138,7 @@ pub(crate) async fn start_single(
 /// deleted after all, what it holds by then is kept and reported.
 async fn reopen_queues(handle: &QueueManagerHandle, closed: Vec<QueueName>) {
     for queue in closed {
-        let reopen = Request::ReopenQueue {
+        let reopen = request::ReopenQueue {
             queue: queue.clone(),
         };
         let result = handle.connect().ask(reopen).await;

@@ -7,7 +7,7 @@ pub(super) mod mqsc;
 use std::pin::Pin;
 use std::sync::Arc;
 
-use ferrymq_engine::{DumpItem, Failure, Reply, Request as Ask};
+use ferrymq_engine::{DumpItem, Failure, request};
 use ferrymq_metadata::{Member, PROPOSED_TOGETHER_MAX};
 use ferrymq_mqsc::Answer;
 use ferrymq_objects::{AttributeValue, Definitions};
@@ -23,7 +23,7 @@ use tonic::{Request, Response, Status};
 use crate::audit::Actor;
 use crate::backup::{self, BackupError};
 use crate::commands::CommandServer;
-use crate::engine_thread::handle::{Connection, unexpected};
+use crate::engine_thread::handle::Connection;
 use crate::error::call_error_with;
 use crate::queue_managers::LocalQueueManager;
 use crate::schema::admin::v1::dlq_client::DlqClient;
@@ -614,13 +614,11 @@ impl DumpState {
             let item = match self.page.next() {
                 Some(item) => item,
                 None => {
-                    let ask = Ask::Dump {
+                    let ask = request::Dump {
                         after: self.after,
                         limit: PAGE,
                     };
-                    let Reply::Dump(page) = self.connection.ask(ask).await.map_err(fail)? else {
-                        return Err(fail(unexpected()));
-                    };
+                    let page = self.connection.ask(ask).await.map_err(fail)?;
                     self.page = page.into_iter();
                     match self.page.next() {
                         Some(item) => item,

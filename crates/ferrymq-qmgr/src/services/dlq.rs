@@ -16,16 +16,13 @@ mod survey;
 use std::convert::identity;
 use std::pin::Pin;
 
-use ferrymq_engine::{
-    DeadGroupPlace, DeadLetterReply, DeadLetterRequest, Failure, Reply, Request as Ask,
-};
+use ferrymq_engine::{DeadGroupPlace, Failure, request};
 use ferrymq_types::{MessageId, QueueManagerName, ReasonCode};
 use futures::{Stream, TryStreamExt as _};
 use tonic::{Request, Response, Status};
 
 use crate::application::call_error;
-use crate::engine_thread::dead_letters::{ask, statistics};
-use crate::engine_thread::handle::{Connection, unexpected};
+use crate::engine_thread::handle::Connection;
 use crate::schema::admin::v1 as pb;
 use crate::security::FoundMessage;
 use crate::services::admin::{AdminService, Place, dlq_client, passed_on};
@@ -310,7 +307,11 @@ impl pb::dlq_server::Dlq for DlqService {
         request: Request<pb::DescribeLogRequest>,
     ) -> Result<Response<pb::DescribeLogResponse>, Status> {
         let (_, _, local) = here!(self, request, describe_log, identity);
-        let found = statistics(&local.handle.connect()).await;
+        let found = local
+            .handle
+            .connect()
+            .ask(request::DeadLetterStatistics)
+            .await;
         let found = found.map_err(|failure| *status(failure, local.handle.name()))?;
         let categories = found.log.iter().map(|category| pb::LogCategory {
             name: category.name.to_owned(),
@@ -366,10 +367,8 @@ impl pb::dlq_server::Dlq for DlqService {
     ) -> Result<Response<pb::ListRuleHitsResponse>, Status> {
         let (_, _, local) = here!(read self, request, list_rule_hits, identity);
         let fail = |failure| *status(failure, local.handle.name());
-        let reply = ask(&local.handle.connect(), DeadLetterRequest::RuleHits).await;
-        let DeadLetterReply::RuleHits(rules) = reply.map_err(fail)? else {
-            return Err(fail(unexpected()));
-        };
+        let reply = local.handle.connect().ask(request::RuleHits).await;
+        let rules = reply.map_err(fail)?;
         let rules = rules.into_iter().map(|(rule, hits)| pb::RuleHits {
             rule: rule.to_string(),
             matches: hits.matches,
@@ -385,10 +384,8 @@ impl pb::dlq_server::Dlq for DlqService {
     ) -> Result<Response<pb::ListAlertsResponse>, Status> {
         let (_, _, local) = here!(read self, request, list_alerts, identity);
         let fail = |failure| *status(failure, local.handle.name());
-        let reply = local.handle.connect().ask(Ask::Alerts).await;
-        let Reply::Alerts(alerts) = reply.map_err(fail)? else {
-            return Err(fail(unexpected()));
-        };
+        let reply = local.handle.connect().ask(request::Alerts).await;
+        let alerts = reply.map_err(fail)?;
         let alerts = alerts.into_iter().map(|raised| pb::Alert {
             queue: raised.queue.to_string(),
             alert: raised.alert.word().to_owned(),
@@ -440,24 +437,16 @@ async fn next_groups(
     let name = connection.queue_manager().name().clone();
     let fail = |failure| *status(failure, &name);
     let limit = GROUPS;
-    let reply = connection.ask(Ask::DeadGroups { after, limit }).await;
-    let Reply::DeadGroups(page) = reply.map_err(fail)? else {
-        return Err(fail(unexpected()));
-    };
+    let reply = connection.ask(request::DeadGroups { after, limit }).await;
+    let page = reply.map_err(fail)?;
     let Some(after) = page.last().map(|group| group.place) else {
         return Ok(None);
     };
     let places: Vec<_> = page.iter().map(|group| group.place).collect();
-    let request = DeadLetterRequest::SubscribersOfGroups(places.clone());
-    let DeadLetterReply::Subscribers(subscribers) =
-        ask(&connection, request).await.map_err(fail)?
-    else {
-        return Err(fail(unexpected()));
-    };
-    let request = DeadLetterRequest::FirstOfGroups(places);
-    let DeadLetterReply::Positions(firsts) = ask(&connection, request).await.map_err(fail)? else {
-        return Err(fail(unexpected()));
-    };
+    let request = request::SubscribersOfGroups(places.clone());
+    let subscribers = connection.ask(request).await.map_err(fail)?;
+    let request = request::FirstOfGroups(places);
+    let firsts = connection.ask(request).await.map_err(fail)?;
     let groups =
         page.into_iter()
             .zip(firsts)
@@ -488,9 +477,7 @@ async fn next_groups(
 /// A dead message by its id.
 async fn read(connection: &Connection, id: &[u8]) -> Result<pb::ReadMessageResponse, Failure> {
     let message_id = MessageId::from_slice(id).ok_or(ReasonCode::MATCH_OPTIONS_ERROR)?;
-    let Reply::Dump(found) = connection.ask(Ask::FindDead { message_id }).await? else {
-        return Err(unexpected());
-    };
+    let found = connection.ask(request::FindDead { message_id }).await?;
     let found = match found.into_iter().next() {
         Some(item) => reading::describe(connection, item, false).await?,
         None => None,

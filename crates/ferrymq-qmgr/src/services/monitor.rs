@@ -5,7 +5,7 @@ mod details;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_channel::ChannelState;
-use ferrymq_engine::{Failure, QueueStatistics, Reply, Request as Ask};
+use ferrymq_engine::{ChannelRecords, Failure, QueueStatistics, request};
 use ferrymq_metadata::Member;
 use ferrymq_objects::{
     Enabled, ObjectKind, Queue, QueueManager, RedeliveryPattern, Usage, redelivery_of,
@@ -18,7 +18,7 @@ use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
 use crate::commands::channel_state;
-use crate::engine_thread::handle::{Connection, unexpected};
+use crate::engine_thread::handle::Connection;
 use crate::error::call_error_with;
 use crate::queue_managers::LocalQueueManager;
 use crate::services::admin::{AdminService, Place};
@@ -198,17 +198,12 @@ async fn queues(
     objects: &QueueManager,
     prefix: &str,
 ) -> Result<Vec<pb::QueueSummary>, Failure> {
-    let Reply::Queues(statistics) = connection
-        .ask(Ask::QueueStatistics {
+    let statistics = connection
+        .ask(request::QueueStatistics {
             beginning: prefix.to_owned(),
         })
-        .await?
-    else {
-        return Err(unexpected());
-    };
-    let Reply::DynamicQueues(dynamic) = connection.ask(Ask::DynamicQueues).await? else {
-        return Err(unexpected());
-    };
+        .await?;
+    let dynamic = connection.ask(request::DynamicQueues).await?;
     let dynamic: BTreeMap<_, _> = dynamic
         .into_iter()
         .filter(|(name, _)| !objects.queues.contains_key(name))
@@ -293,12 +288,9 @@ async fn channels(
     objects: &QueueManager,
     local: &LocalQueueManager,
 ) -> Result<Vec<pb::ChannelSummary>, Failure> {
-    let Reply::Channels {
+    let ChannelRecords {
         senders, stopped, ..
-    } = connection.ask(Ask::ChannelRows).await?
-    else {
-        return Err(unexpected());
-    };
+    } = connection.ask(request::ChannelRows).await?;
     let defined = objects
         .channels
         .iter()

@@ -1,6 +1,6 @@
 //! `ferrymq.admin.v1.Xa`: lists XA branches, and forces their outcomes.
 
-use ferrymq_engine::{BranchEnd, BranchId, BranchStatus, ClientRequest, Failure, Xid};
+use ferrymq_engine::{BranchEnd, BranchId, BranchStatus, Failure, Xid, request};
 use ferrymq_types::{ReasonCode, Timestamp, UnitOfWorkOutcome};
 use tonic::{Request, Response, Status};
 
@@ -113,7 +113,7 @@ impl pb::xa_server::Xa for XaService {
             .await
             .map_err(failed)?;
         let (user, action) = (id.user.clone(), request.action);
-        let end = ferrymq_engine::Request::Client(ClientRequest::EndBranch(Box::new(id), end));
+        let end = request::EndBranch(Box::new(id), end);
         connection.ask(end).await.map_err(failed)?;
         tracing::info!(id = "FMQ9637I", qmgr = %handle.name(), %xid, user, action, who, "an operator ended an XA branch");
         Ok(Response::new(pb::ForceBranchResponse {}))

@@ -2,12 +2,11 @@
 
 use std::time::Duration;
 
-use ferrymq_engine::{Failure, TopicReply, TopicRequest};
+use ferrymq_engine::{Failure, request};
 use ferrymq_types::{QueueManagerName, ReasonCode};
 use futures::future::join_all;
 use tokio::time::{sleep, timeout};
 
-use super::ask;
 use super::calls::{ANSWER_MAX, Question, call};
 use crate::homes::Homes;
 
@@ -38,11 +37,11 @@ pub(super) async fn run(homes: &Homes) {
 /// Removes the ended subscriptions, unless a member may still hold publications for them.
 pub(crate) async fn forget_ended(homes: &Homes) {
     let engine = homes.handle().connect();
-    if let Ok(Some(TopicReply::Ended(numbers))) = ask(&engine, TopicRequest::ListEnded).await
+    if let Ok(numbers) = engine.ask(request::ListEnded).await
         && !numbers.is_empty()
         && check_arrived(homes).await.is_ok()
     {
-        drop(ask(&engine, TopicRequest::ForgetEnded(numbers)).await);
+        drop(engine.ask(request::ForgetEnded(numbers)).await);
     }
 }
 

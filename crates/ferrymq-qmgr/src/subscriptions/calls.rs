@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use ferrymq_engine::{Failure, Request, TopicRequest};
+use ferrymq_engine::{Ask, Failure, SubscriptionExport, request};
 use ferrymq_proto::storage::StoredRow as _;
 use ferrymq_types::{QueueManagerName, QueueRow, ReasonCode, SubscriptionRow};
 use tokio::time::timeout;
 
-use super::{ask, ask_hashes, ask_subscription, check_arrived, flush, repeats, retained};
+use super::{ask_subscription, check_arrived, flush, repeats, retained};
 use crate::engine_thread::handle::{QueueManagerHandle, unexpected};
 use crate::homes::Homes;
 use crate::replication::MemberCall;
@@ -121,48 +121,51 @@ pub(crate) async fn answer(homes: Homes, call: TopicCall) -> Result<TopicAnswer,
     };
     let mut answer = TopicAnswer::default();
     match call.question.ok_or_else(unexpected)? {
-        Question::Promise(()) => {
-            answer.hashes = ask_hashes(&engine, TopicRequest::Promise(from)).await?
-        }
+        Question::Promise(()) => answer.hashes = engine.ask(request::MakePromise(from)).await?,
         Question::Withdraw(()) => {
-            ask(&engine, TopicRequest::Withdraw(from.clone())).await?;
+            engine.ask(request::WithdrawPromise(from.clone())).await?;
             // What a stopped or slow channel holds arrives later.
             answer.is_flushed =
                 matches!(timeout(FLUSH_MAX, flush(&engine, &from)).await, Ok(Ok(())));
         }
         Question::Exchange(listed) => {
             // A promise from the time of a suspension leaves out the retained publications.
-            ask(&engine, TopicRequest::Withdraw(from.clone())).await?;
+            engine.ask(request::WithdrawPromise(from.clone())).await?;
             retained::send(&engine, &from, listed.hashes).await?;
-            answer.hashes = ask_hashes(&engine, TopicRequest::ListRetained).await?;
+            answer.hashes = engine.ask(request::ListRetained).await?;
         }
         Question::Clear(Clear { topic, who }) => {
             check_arrived(&homes).await?;
-            engine.ask(Request::ClearRetained { topic, who }).await?;
+            engine.ask(request::ClearRetained { topic, who }).await?;
         }
         Question::Arrived(()) => check_arrived(&homes).await?,
         Question::Backlog(page) => {
             check_arrived(&homes).await?;
             (answer.hashes, answer.next) = Box::pin(repeats::list(&engine, page)).await?;
         }
-        Question::CheckRoom(topic) => drop(ask(&engine, TopicRequest::CheckRoom(topic)).await?),
-        Question::Find(name) => answer.queue = queue_of(handle, TopicRequest::Find(name)).await?,
+        Question::CheckRoom(topic) => engine.ask(request::CheckRoom(topic)).await?,
+        Question::Find(name) => {
+            answer.queue = queue_of(handle, request::ExportSubscription(name)).await?
+        }
         Question::Match(rows) => {
-            answer.queue = queue_of(handle, TopicRequest::Match(row(&rows)?)).await?
+            answer.queue = queue_of(handle, request::MatchSubscription(row(&rows)?)).await?
         }
         Question::Adopt(rows) => {
             let queue = rows.queue.as_deref().map(QueueRow::from_stored);
             let queue = queue.transpose().map_err(|_| unexpected())?;
             let settings = queue.and_then(|queue| queue.definition).unwrap_or_default();
             super::promises::withdraw(&homes, &engine).await?;
-            let adopt = TopicRequest::Adopt(row(&rows)?, settings.into_iter().collect());
+            let adopt = request::AdoptSubscription(row(&rows)?, settings.into_iter().collect());
             answer.queue = queue_of(handle, adopt).await?;
         }
     }
     Ok(answer)
 }
 
-async fn queue_of(handle: &QueueManagerHandle, request: TopicRequest) -> Result<String, Failure> {
+async fn queue_of(
+    handle: &QueueManagerHandle,
+    request: impl Ask<Reply = Box<SubscriptionExport>>,
+) -> Result<String, Failure> {
     let found = ask_subscription(&handle.connect(), request).await?;
     let queue = found.ok_or(ReasonCode::NO_SUBSCRIPTION)?.queue;
     Ok(queue.map(|queue| queue.to_string()).unwrap_or_default())

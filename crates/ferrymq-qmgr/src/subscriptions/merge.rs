@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ferrymq_engine::{Failure, SubscriptionExport, TopicReply, TopicRequest};
+use ferrymq_engine::{Failure, SubscriptionExport, request};
 use ferrymq_types::{HomeChange, HomeKey, HomeState, QueueManagerName, ReasonCode};
 use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
 use super::calls::{Question, call};
 use super::transfer::{check_movable, detach, disconnect_users, empty_into, rows};
-use super::{ask, check_arrived, find, repeats, retained};
+use super::{check_arrived, find, repeats, retained};
 use crate::engine_thread::handle::Connection;
 use crate::homes::Homes;
 
@@ -30,7 +30,7 @@ pub(super) async fn run(homes: &Homes) {
     // A copy stays closed to publications while its connection lives, so that it collects no repeats while its subscribers finish.
     let mut closed = BTreeMap::new();
     while view.wait_for(Option::is_some).await.is_ok() {
-        if let Ok(Some(TopicReply::Names(strays))) = ask(&engine, TopicRequest::Strays).await {
+        if let Ok(strays) = engine.ask(request::StraySubscriptions).await {
             conflicts.retain(|name| strays.contains(name));
             let mut earlier = std::mem::take(&mut closed);
             for name in strays {
@@ -186,7 +186,9 @@ async fn merge(
         {
             let new = format!("{name}@{qmgr}");
             disconnect_users(engine, name).await?;
-            ask(engine, TopicRequest::Rename(name.to_owned(), new.clone())).await?;
+            engine
+                .ask(request::RenameSubscription(name.to_owned(), new.clone()))
+                .await?;
             warn!(id = "FMQ9722W", %qmgr, "subscription {name:?} is now called {new:?} and keeps its messages, because the one on member {home} has another topic, selector, destination or owner. Resume it under the new name, or run DELETE SUB");
             return Ok(());
         }
@@ -200,7 +202,9 @@ async fn merge(
         .unwrap_or_default();
     let repeats = Box::pin(repeats::find(homes, found, home, &target)).await?;
     let dropped = repeats.len();
-    ask(engine, TopicRequest::DropRepeats(name.to_owned(), repeats)).await?;
+    engine
+        .ask(request::DropRepeats(name.to_owned(), repeats))
+        .await?;
     if let Some(found) = find(engine, name).await? {
         empty_into(homes, name, &found, home, &target).await?;
         let moved = found.depth;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ferrymq_engine::{Failure, TopicReply, TopicRequest, hears_cluster, spans_cluster};
+use ferrymq_engine::{Failure, hears_cluster, request, spans_cluster};
 use ferrymq_objects::SubscriptionTerms;
 use ferrymq_types::{QueueManagerName, ReasonCode};
 use futures::future::join_all;
@@ -10,8 +10,8 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::error;
 
 use super::calls::{ANSWER_MAX, Question, call};
-use super::{ask, retained};
-use crate::engine_thread::handle::{Connection, unexpected};
+use super::retained;
+use crate::engine_thread::handle::Connection;
 use crate::homes::Homes;
 
 /// How often a member with publishers asks for promises.
@@ -25,9 +25,7 @@ pub(super) async fn renew(homes: &Homes) {
     let engine = homes.handle().connect();
     loop {
         let mut asked = Vec::new();
-        if let Ok(Some(TopicReply::Watched(members, without_queue))) =
-            ask(&engine, TopicRequest::Watch).await
-        {
+        if let Ok((members, without_queue)) = engine.ask(request::WatchTopics).await {
             for (name, reason) in without_queue {
                 error!(id = "FMQ9720E", qmgr = %homes.handle().name(), "subscription {name:?} takes no publications, because its managed queue cannot be created: {reason}. Free disk space, delete dynamic queues or correct the topic's MDURMDL; it then starts by itself");
             }
@@ -45,7 +43,11 @@ pub(super) async fn renew(homes: &Homes) {
 async fn obtain(homes: &Homes, engine: &Connection, member: QueueManagerName) {
     let answer = timeout(PROMISE_MAX, call(homes, &member, Question::Promise(()))).await;
     if let Ok(Ok(answer)) = answer {
-        drop(ask(engine, TopicRequest::Trust(member, answer.hashes)).await);
+        drop(
+            engine
+                .ask(request::TrustPromise(member, answer.hashes))
+                .await,
+        );
     }
 }
 
@@ -93,7 +95,9 @@ impl CaughtUp {
         // A suspended member is not sent the retained publications.
         if needs_all
             || !objects.attributes.suspended.is_empty()
-            || ask(&self.engine, TopicRequest::FindRetained(Box::new(terms)))
+            || self
+                .engine
+                .ask(request::FindRetained(Box::new(terms)))
                 .await
                 .is_ok()
         {
@@ -126,10 +130,7 @@ pub(super) async fn withdraw(
     homes: &Homes,
     engine: &Connection,
 ) -> Result<Vec<QueueManagerName>, Failure> {
-    let Some(TopicReply::Promised(members)) = ask(engine, TopicRequest::ExpectSubscription).await?
-    else {
-        return Err(unexpected());
-    };
+    let members = engine.ask(request::ExpectSubscription).await?;
     let mut asked = Vec::new();
     for (member, left) in members {
         asked.push(withdraw_from(homes, member, left));

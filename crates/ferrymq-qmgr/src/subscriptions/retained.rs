@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ferrymq_engine::{Failure, TopicReply, TopicRequest};
+use ferrymq_engine::{Failure, request};
 use ferrymq_objects::TopicTree;
 use ferrymq_types::{QueueManagerName, ReasonCode};
 use futures::future::join_all;
 use tokio::time::timeout;
 
 use super::calls::{Clear, Listed, Question, call};
-use super::{ask, ask_hashes, flush};
-use crate::engine_thread::handle::{Connection, unexpected};
+use super::flush;
+use crate::engine_thread::handle::Connection;
 use crate::homes::Homes;
 
 /// After this time the sender gives up waiting. What it has queued still arrives.
@@ -24,14 +24,14 @@ pub(super) async fn send(
     listed: Vec<u64>,
 ) -> Result<(), Failure> {
     let known = BTreeSet::from_iter(listed.iter().copied());
-    let own = ask_hashes(engine, TopicRequest::ListRetained).await?;
+    let own = engine.ask(request::ListRetained).await?;
     if own.iter().all(|it| known.contains(it)) {
         return Ok(());
     }
     let sending = async {
         // Otherwise each attempt would add its copies to a channel that is stuck.
         flush(engine, to).await?;
-        match ask(engine, TopicRequest::SendRetained(to.clone(), listed)).await {
+        match engine.ask(request::SendRetained(to.clone(), listed)).await {
             Ok(_) => flush(engine, to).await,
             Err(failure) if failure.reason == ReasonCode::NO_RETAINED_MSG => Ok(()),
             Err(failure) => Err(failure),
@@ -45,12 +45,10 @@ pub(super) async fn send(
 /// Afterwards both members have the newer retained publication of each topic.
 pub(super) async fn exchange(homes: &Homes, member: &QueueManagerName) -> Result<(), Failure> {
     let engine = homes.handle().connect();
-    let hashes = ask_hashes(&engine, TopicRequest::ListRetained).await?;
+    let hashes = engine.ask(request::ListRetained).await?;
     let theirs = call(homes, member, Question::Exchange(Listed { hashes })).await?;
     send(&engine, member, theirs.hashes).await?;
-    ask(&engine, TopicRequest::Exchanged(member.clone()))
-        .await
-        .map(drop)
+    engine.ask(request::Exchanged(member.clone())).await
 }
 
 /// Exchanges with those of `members` with which this run has not. The next call repeats an exchange that fails.
@@ -63,10 +61,7 @@ pub(super) async fn exchange_once(homes: &Homes, members: &[QueueManagerName]) {
 }
 
 pub(super) async fn unexchanged(homes: &Homes) -> Result<Vec<QueueManagerName>, Failure> {
-    match ask(&homes.handle().connect(), TopicRequest::Unexchanged).await? {
-        Some(TopicReply::Members(members)) => Ok(members),
-        _ => Err(unexpected()),
-    }
+    homes.handle().connect().ask(request::Unexchanged).await
 }
 
 /// Clears a cluster topic's retained publication on the other members, and returns whether any had one.

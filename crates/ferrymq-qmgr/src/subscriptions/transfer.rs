@@ -3,14 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ferrymq_engine::{ClientRequest, Failure, Reply, Request, SubscriptionExport, TopicRequest};
+use ferrymq_engine::{Failure, SubscriptionExport, request};
 use ferrymq_objects::{Action, DeleteKind, KeptKind, KeptName, ObjectKind};
 use ferrymq_proto::storage::StoredRow as _;
 use ferrymq_types::{HomeKey, QueueManagerName, QueueName, QueueRow, ReasonCode, mqrccf};
 use tokio::time::sleep;
 
 use super::calls::{Question, Rows, call};
-use super::{ask, ask_subscription, find, retained};
+use super::{ask_subscription, find, retained};
 use crate::engine_thread::handle::{Connection, QueueManagerHandle, unexpected};
 use crate::homes::Homes;
 use crate::replication::Replication;
@@ -29,7 +29,7 @@ pub(crate) async fn prepare_hand_over(
     heir: &QueueManagerName,
 ) -> Vec<String> {
     let (homes, engine) = (Homes::new(replication, handle), handle.connect());
-    let Ok(Reply::Topics(status)) = engine.ask(Request::TopicStatus).await else {
+    let Ok(status) = engine.ask(request::TopicStatus).await else {
         return vec![format!("{} does not answer", handle.name())];
     };
     let mut obstacles = Vec::new();
@@ -151,7 +151,7 @@ pub(super) async fn detach(
     engine: &Connection,
     name: &str,
 ) -> Result<Option<Box<SubscriptionExport>>, Failure> {
-    ask_subscription(engine, TopicRequest::Detach(name.to_owned())).await?;
+    ask_subscription(engine, request::DetachSubscription(name.to_owned())).await?;
     disconnect_users(engine, name).await
 }
 
@@ -186,15 +186,11 @@ pub(super) async fn empty_into(
             to.clone(),
             QueueName::new(target).map_err(|_| unexpected())?,
         );
-        engine
-            .ask(Request::Client(ClientRequest::SendQueue {
-                queue,
-                to,
-                target,
-            }))
-            .await?;
+        engine.ask(request::SendQueue { queue, to, target }).await?;
     }
-    ask(&engine, TopicRequest::EndEmpty(name.to_owned())).await?;
+    engine
+        .ask(request::EndEmptySubscription(name.to_owned()))
+        .await?;
     if found.row.object.is_some() {
         let (kind, name) = (DeleteKind::Kind(SUBSCRIPTION), name.to_owned());
         let queue_managers = homes.replication().queue_managers();

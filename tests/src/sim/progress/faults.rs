@@ -1,7 +1,7 @@
 //! Operators' commands, and faults that end by themselves.
 
 use ferrymq_channel::{StopMode, StopStatus};
-use ferrymq_engine::Request;
+use ferrymq_engine::request;
 use ferrymq_objects::{AttributeValue, CHANNEL_INITIATION_QUEUE, ObjectKind};
 
 use super::setup::{CHANNEL, ORDERS, Types, XMITQ, channel, word};
@@ -99,7 +99,7 @@ impl World {
             self.ask(
                 run,
                 RUNTIME,
-                Request::ResetSender { channel, number },
+                request::ResetSender { channel, number },
                 Asker::Nobody,
             );
         }

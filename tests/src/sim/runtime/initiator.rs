@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ferrymq_channel::{Initiator, InitiatorEffect, SenderMca, StopMode, StopStatus};
-use ferrymq_engine::{Input, Request};
+use ferrymq_engine::{Input, Reply, request};
 use ferrymq_objects::QueueManager;
 use ferrymq_types::ChannelName;
 
@@ -16,8 +16,11 @@ type Effects = Vec<(ChannelName, InitiatorEffect)>;
 
 impl<S: Scenario> World<S> {
     pub(super) fn start_initiator(&mut self, run: Run, objects: Arc<QueueManager>) {
-        let (rows, mut effects) = (self.inquire(run.member, Request::ChannelRows), Vec::new());
-        let initiator = Initiator::recover(objects, rows, &mut effects).expect("channel rows");
+        let Reply::Channels(rows) = self.inquire(run.member, request::ChannelRows) else {
+            panic!("no channel rows");
+        };
+        let mut effects = Vec::new();
+        let initiator = Initiator::recover(objects, rows, &mut effects);
         self.running(run).expect("the member runs").initiator = Some(initiator);
         self.initiate(run, effects);
     }

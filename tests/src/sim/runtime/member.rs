@@ -220,9 +220,10 @@ impl<S: Scenario> World<S> {
         &mut self,
         run: Run,
         connection: ConnectionId,
-        request: Request,
+        request: impl Into<Request>,
         asker: Asker<S>,
     ) -> Option<RequestId> {
+        let request = request.into();
         let running = self.running(run)?;
         running.last_id += 1;
         let id = RequestId(running.last_id);
@@ -294,7 +295,8 @@ impl<S: Scenario> World<S> {
     }
 
     /// Answers a request that needs no sync, outside virtual time.
-    pub(in crate::sim) fn inquire(&mut self, member: usize, request: Request) -> Reply {
+    pub(in crate::sim) fn inquire(&mut self, member: usize, request: impl Into<Request>) -> Reply {
+        let request = request.into();
         let (now, mut effects) = (self.now, Vec::new());
         let run = self.run_of(member).expect("the member runs");
         let running = self.running(run).expect("the member runs");

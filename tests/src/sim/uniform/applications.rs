@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use ferrymq_engine::{
     ConnectionId, Get, HandleId, Input, InputUse, ObjectName, OpenOptions, Put, Reply, Request,
-    Source,
+    Source, request,
 };
 use ferrymq_types::{
     CorrelationId, Message, MessageDescriptor, MessageId, MessageType, Persistence, Priority,
@@ -68,7 +68,7 @@ fn correlation_id(requester: u8) -> CorrelationId {
 }
 
 pub(super) fn open_for_input(queue: &str, selector: Option<&str>) -> Request {
-    Request::Open {
+    request::Open {
         name: ObjectName::local(queue_name(queue)),
         options: OpenOptions {
             input: Some(InputUse::Shared),
@@ -77,6 +77,7 @@ pub(super) fn open_for_input(queue: &str, selector: Option<&str>) -> Request {
         dynamic_name: None,
         selector: selector.map(|text| Arc::new(text.parse().expect("a valid selector"))),
     }
+    .into()
 }
 
 impl World {
@@ -176,7 +177,7 @@ impl World {
         let id = UnitOfWorkId::new(self.dice.bytes16());
         let mut group = [0; 24];
         group[8..].copy_from_slice(&self.dice.bytes16());
-        self.ask(run, RUNTIME, Request::Begin { id }, Asker::Nobody);
+        self.ask(run, RUNTIME, request::Begin { id }, Asker::Nobody);
         let mut numbers = Vec::new();
         for message_sequence_number in 1..=GROUP_SIZE {
             let last = MessageDescriptor::FLAG_LAST_MSG_IN_GROUP;
@@ -205,7 +206,7 @@ impl World {
         self.ask(
             run,
             RUNTIME,
-            Request::Commit { id },
+            request::Commit { id, failures: None },
             Asker::Scenario(Client::Producer(numbers)),
         );
     }
@@ -302,7 +303,7 @@ impl World {
             self.schedule(millis, Event::Cancel(index, fresh));
         }
         if begins {
-            self.ask(run, connection, Request::Begin { id: fresh }, Asker::Nobody);
+            self.ask(run, connection, request::Begin { id: fresh }, Asker::Nobody);
         }
         self.ask(
             run,
@@ -358,9 +359,9 @@ impl World {
                 consumer.ending = Some(commits);
                 let request = if commits {
                     self.scenario.ledger.committing(&consumer.held);
-                    Request::Commit { id }
+                    Request::from(request::Commit { id, failures: None })
                 } else {
-                    Request::BackOut { id, cause: None }
+                    Request::from(request::BackOut { id, cause: None })
                 };
                 self.ask(
                     run,

@@ -1,6 +1,6 @@
 //! A transaction manager. It decides some time after a prepare, and repeats its decision until the member has answered.
 
-use ferrymq_engine::{BranchEnd, BranchId, ClientRequest, ConnectionId, Request, Xid};
+use ferrymq_engine::{BranchEnd, BranchId, ConnectionId, FailedCalls, Xid, request};
 use ferrymq_types::{ReasonCode, UnitOfWorkId};
 
 use super::{Client, Event, World};
@@ -51,16 +51,15 @@ impl World {
             attempts: 0,
             has_ended: false,
         });
-        let prepare = ClientRequest::Prepare {
+        let prepare = request::Prepare {
             id,
-            failures_seen: 0,
-            failures_outside: 0,
+            failures: FailedCalls::default(),
             branch: id_of(index),
         };
         self.ask(
             run,
             connection,
-            Request::Client(prepare),
+            prepare,
             Asker::Scenario(Client::Prepare(index)),
         );
         self.schedule(delay, Event::Decide(index));
@@ -106,7 +105,7 @@ impl World {
             } else {
                 BranchEnd::BackOut(None)
             };
-            let request = Request::Client(ClientRequest::EndBranch(id_of(index), end));
+            let request = request::EndBranch(id_of(index), end);
             self.ask(
                 run,
                 RUNTIME,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ferrymq_engine::{ClientReply, ClientRequest, Presence, Reply, Request};
+use ferrymq_engine::{Presence, Reply, request};
 
 use super::{Client, Event, World};
 use crate::sim::runtime::{Answer, Asker, RUNTIME, Run, member_name};
@@ -10,13 +10,13 @@ use crate::sim::runtime::{Answer, Asker, RUNTIME, Run, member_name};
 impl World {
     pub(super) fn watch_presence(&mut self, run: Run, known: Option<Arc<Presence>>) {
         self.scenario.presences[run.member].clone_from(&known);
-        let watch = Request::Client(ClientRequest::WatchPresence(known));
+        let watch = request::WatchPresence(known);
         self.ask(run, RUNTIME, watch, Asker::Scenario(Client::Gossip));
     }
 
     /// The presence of a member has changed.
     pub(super) fn publish(&mut self, run: Run, answer: Answer) {
-        let Ok(Reply::Client(ClientReply::Presence(presence))) = answer else {
+        let Ok(Reply::Presence(presence)) = answer else {
             panic!("a watch ended with {answer:?}");
         };
         self.tell_others(run.member);
@@ -46,8 +46,8 @@ impl World {
         let source = self.run_of(from).filter(|_| is_heard);
         let presence = source.and_then(|_| self.scenario.presences[from].clone());
         if let Some(run) = self.run_of(to) {
-            let request = ClientRequest::SetPresence(member_name(from), presence);
-            self.ask(run, RUNTIME, Request::Client(request), Asker::Nobody);
+            let request = request::SetPresence(member_name(from), presence);
+            self.ask(run, RUNTIME, request, Asker::Nobody);
         }
     }
 }

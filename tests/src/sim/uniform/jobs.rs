@@ -1,6 +1,8 @@
 //! Scheduled jobs that stop reading before a move may have ended. On one queue manager, the first run of any of them would get the message.
 
-use ferrymq_engine::{ConnectionId, Get, HandleId, Input, Many, Reply, Request, RequestId, Source};
+use ferrymq_engine::{
+    ConnectionId, Get, HandleId, Input, Many, Reply, Request, RequestId, Source, request,
+};
 use ferrymq_types::UnitOfWorkId;
 
 use super::applications::{Habit, Wants, open_for_input};
@@ -161,7 +163,7 @@ impl World {
             }),
             ..Get::of(Source::Handle(handle))
         };
-        self.ask(run, connection, Request::Begin { id: unit }, Asker::Nobody);
+        self.ask(run, connection, request::Begin { id: unit }, Asker::Nobody);
         let get = self.ask(
             run,
             connection,
@@ -193,7 +195,15 @@ impl World {
         self.scenario.ledger.delivered(&got, run.member, self.now)?;
         self.scenario.ledger.committing(&[number_of(&got.message)]);
         self.scenario.statistics.consumed += 1;
-        self.ask(run, connection, Request::Commit { id: unit }, Asker::Nobody);
+        self.ask(
+            run,
+            connection,
+            request::Commit {
+                id: unit,
+                failures: None,
+            },
+            Asker::Nobody,
+        );
         Ok(())
     }
 
@@ -213,7 +223,7 @@ impl World {
 
     fn back_out_job(&mut self, index: usize) {
         let job = &self.scenario.jobs[index];
-        let request = Request::BackOut {
+        let request = request::BackOut {
             id: job.unit,
             cause: None,
         };

@@ -1,6 +1,6 @@
 //! The course of a run, and the checks at the end of each phase.
 
-use ferrymq_engine::{ClientReply, ClientRequest, Reply, Request};
+use ferrymq_engine::{Reply, request};
 
 use super::World;
 use super::applications::{COLOURS, Habit, REQUESTERS, WORK_MS, Wants};
@@ -33,15 +33,15 @@ impl World {
         self.poll_in_turns()?;
         let patience = self.dice.pick(&[20, 50, 100]);
         self.visit_in_turns(Habit::Cancels(patience))?;
-        self.set_inquiries(false)?;
+        self.advance(1_000)?;
         let wait = self.dice.pick(&[0, 5, 20, 100]);
         self.visit_in_turns(Habit::Visits(wait))?;
-        self.set_inquiries(true)?;
+        self.advance(1_000)?;
         self.disk_delay = self.dice.pick(&[400, 600, 800]);
         self.visit_in_turns(Habit::Cancels(2 * self.disk_delay))?;
         for member in 0..self.members.len() {
-            let counts = self.inquire(member, Request::Client(ClientRequest::MoveCounts));
-            if let Reply::Client(ClientReply::MoveCounts(counts)) = counts {
+            let counts = self.inquire(member, request::MoveCounts);
+            if let Reply::MoveCounts(counts) = counts {
                 self.scenario.statistics.recalls +=
                     counts.values().map(|c| c.recalled).sum::<u64>();
             }

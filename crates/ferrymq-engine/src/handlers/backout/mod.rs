@@ -2,6 +2,7 @@
 
 mod branches;
 mod idle;
+mod requests;
 mod settle;
 
 use std::time::Duration;
@@ -11,7 +12,7 @@ use ferrymq_types::{
 };
 
 use super::handler;
-use crate::api::{Answer, AttributedCause, ConnectionId, Failure, Reply, State, Step};
+use crate::api::{Answer, AttributedCause, ConnectionId, FailedCalls, Failure, Reply, State, Step};
 use crate::bodies::Bodies;
 use crate::catalog::Catalog;
 use crate::connections::Connections;
@@ -21,8 +22,8 @@ use crate::handlers::availability::availability_handler;
 use crate::handlers::commit::commit_handler;
 use crate::handlers::messages::message_handler;
 use crate::handlers::moves::move_handler;
-use crate::handlers::planning::{Apart, Plan, planning_handler};
 use crate::handlers::readers::reader_handler;
+use crate::handlers::relocation::{Apart, Plan, relocation_handler};
 use crate::jobs::Jobs;
 use crate::journal::{Journal, Producer, earlier};
 use crate::limits::BACKOUT_THRESHOLD_REACHED;
@@ -84,12 +85,12 @@ impl BackoutHandler<'_> {
     }
 
     /// Backs out a unit of work in which more puts and joins have failed than its application knows of.
-    pub(crate) fn check_complete(
+    fn check_complete(
         &mut self,
         step: &mut Step<'_>,
         connection: ConnectionId,
         id: UnitOfWorkId,
-        (seen, outside): (u32, u32),
+        FailedCalls { seen, outside }: FailedCalls,
     ) -> Result<(), Failure> {
         if let Some(unit) = self.transactions.get(id)
             && unit.connection == connection
@@ -207,7 +208,7 @@ impl BackoutHandler<'_> {
                 .as_ref()
                 .and_then(|_| self.bodies.row_at_hand(sequence, &entry, locked.row));
             let moved = match (&failed, row) {
-                (Some(failed), Some(row)) => planning_handler!(self).plan_failed(
+                (Some(failed), Some(row)) => relocation_handler!(self).plan_failed(
                     step,
                     queue,
                     sequence,

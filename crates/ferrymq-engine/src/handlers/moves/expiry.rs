@@ -12,7 +12,7 @@ use super::MoveHandler;
 use crate::api::{State, Step};
 use crate::entry::{ROW_BYTES, row_of};
 use crate::handlers::messages::message_handler;
-use crate::handlers::planning::{Apart, Expiry, Plan, planning_handler};
+use crate::handlers::relocation::{Apart, Expiry, Plan, relocation_handler};
 use crate::handlers::routing::{beside_original, routing_handler};
 use crate::queues::Leaving;
 use crate::redistribution::transit::may_be_moving;
@@ -45,9 +45,8 @@ impl MoveHandler<'_> {
                 || self.queues.is_kept_expired(self.catalog, queue, &entry)
             {
                 match self.bodies.row_at_hand(sequence, &entry, None) {
-                    Some(row) => {
-                        planning_handler!(self).plan_expired(step, queue, sequence, row, &mut plan)
-                    }
+                    Some(row) => relocation_handler!(self)
+                        .plan_expired(step, queue, sequence, row, &mut plan),
                     None => plan.apart.push(Apart {
                         queue,
                         sequence,
@@ -80,7 +79,7 @@ impl MoveHandler<'_> {
         let requested = message.descriptor.report.expiration();
         let row = Box::new(row_of(message, entry.body));
         let requested =
-            match planning_handler!(self).expiry_of(step, (queue, sequence), &entry, &row) {
+            match relocation_handler!(self).expiry_of(step, (queue, sequence), &entry, &row) {
                 Expiry::AsFailure => RequestedReport::No,
                 Expiry::Kept => beside_original(self.catalog, &message.descriptor, requested),
                 Expiry::Discarded => requested,
@@ -89,8 +88,8 @@ impl MoveHandler<'_> {
         let report =
             routing_handler!(self).make_report(step, message, requested, feedback, ROW_BYTES);
         let mut plan = Plan::alone(Some(Arc::clone(message)));
-        planning_handler!(self).plan_report(report, &mut plan);
-        planning_handler!(self).plan_expired(step, queue, sequence, row, &mut plan);
+        relocation_handler!(self).plan_report(report, &mut plan);
+        relocation_handler!(self).plan_expired(step, queue, sequence, row, &mut plan);
         self.carry_out(step, plan);
     }
 

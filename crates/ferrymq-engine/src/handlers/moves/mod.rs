@@ -21,8 +21,8 @@ use crate::events::Events;
 use crate::handlers::availability::availability_handler;
 use crate::handlers::events::event_handler;
 use crate::handlers::messages::message_handler;
-use crate::handlers::planning::{Apart, Plan, planning_handler};
 use crate::handlers::readers::reader_handler;
+use crate::handlers::relocation::{Apart, Plan, relocation_handler};
 use crate::jobs::Jobs;
 use crate::journal::{Detail, Journal, Note};
 use crate::limits::{BACKOUT_THRESHOLD_REACHED, SELECTION_ROWS_MAX};
@@ -74,7 +74,7 @@ impl MoveHandler<'_> {
                 }
                 Some(row) => {
                     let mut plan = Plan::alone(None);
-                    planning_handler!(self).plan_leaving(
+                    relocation_handler!(self).plan_leaving(
                         step,
                         (queue, sequence),
                         row,
@@ -135,7 +135,13 @@ impl MoveHandler<'_> {
             if !self.bodies.lacks_body(sequence, &entry, &row)
                 && let Some(why) = missing.remove(&sequence)
             {
-                planning_handler!(self).plan_leaving(step, (queue, sequence), row, why, &mut plan);
+                relocation_handler!(self).plan_leaving(
+                    step,
+                    (queue, sequence),
+                    row,
+                    why,
+                    &mut plan,
+                );
             }
         }
         self.carry_out(step, plan);
@@ -169,7 +175,7 @@ impl MoveHandler<'_> {
             return self.expire_with_report(step, queue, sequence, &message);
         }
         let mut plan = Plan::alone(Some(message));
-        planning_handler!(self).plan_leaving(step, (queue, sequence), row, why, &mut plan);
+        relocation_handler!(self).plan_leaving(step, (queue, sequence), row, why, &mut plan);
         self.carry_out(step, plan);
     }
 
@@ -350,7 +356,7 @@ impl MoveHandler<'_> {
             "",
         );
         let mut plan = Plan::default();
-        planning_handler!(self).plan_failed(step, queue, sequence, row, failed, &mut plan);
+        relocation_handler!(self).plan_failed(step, queue, sequence, row, failed, &mut plan);
         self.carry_out(step, plan);
     }
 

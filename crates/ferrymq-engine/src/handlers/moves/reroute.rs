@@ -7,7 +7,7 @@ use ferrymq_types::{ChannelName, ObjectId, ReasonCode, Sequence};
 use super::MoveHandler;
 use crate::api::{ChannelHealth, MatchIds, State, Step};
 use crate::entry::{Entry, Key};
-use crate::handlers::planning::{Plan, Reroute, planning_handler};
+use crate::handlers::relocation::{Plan, Reroute, relocation_handler};
 use crate::limits::SELECTION_ROWS_MAX;
 use crate::queues::{Leaving, Wanted};
 use crate::redistribution::transit::may_be_moving;
@@ -103,7 +103,7 @@ impl MoveHandler<'_> {
         }
         match self.bodies.row_at_hand(sequence, entry, pass.row(sequence)) {
             Some(row) => {
-                planning_handler!(self).plan_reroute(step, (queue, sequence), &row, pass, plan)
+                relocation_handler!(self).plan_reroute(step, (queue, sequence), &row, pass, plan)
             }
             None if entry.is_persistent() && !pass.has_asked_for(sequence) => Reroute::NeedsRow,
             None => Reroute::NeedsBody,

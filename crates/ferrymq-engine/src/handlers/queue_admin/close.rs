@@ -64,7 +64,7 @@ impl QueueAdminHandler<'_> {
             Some(grouping) if grouping.is_incomplete() => ReasonCode::INCOMPLETE_GROUP,
             Some(_) | None => ReasonCode::NONE,
         };
-        Ok((after, Reply::Closed { warning }))
+        Ok((after, Reply::Closed(warning)))
     }
 
     /// The connection is gone: everything that it had open is closed.

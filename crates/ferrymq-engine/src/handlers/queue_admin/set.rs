@@ -4,7 +4,7 @@ use ferrymq_objects::Attributes;
 use ferrymq_types::{Position, ReasonCode};
 
 use super::QueueAdminHandler;
-use crate::api::{Answer, ConnectionId, Failure, HandleId, Reply, Step};
+use crate::api::{Alteration, Answer, ConnectionId, Failure, HandleId, Reply, Step};
 
 /// What `MQSET` changes: everything else is for `ALTER`.
 pub const SETTABLE: [&str; 7] = [
@@ -53,14 +53,15 @@ impl QueueAdminHandler<'_> {
             })
             .flatten();
         if self.catalog.is_dynamic(id) {
-            return self.alter_dynamic(step, id, attributes);
+            let (after, _) = self.alter_dynamic(step, id, attributes)?;
+            return Ok((after, Reply::Set(None)));
         }
         let attributes = attributes.clone();
-        let alter = Reply::Alter {
+        let alter = Reply::Set(Some(Alteration {
             kind,
             name,
             attributes,
-        };
+        }));
         Ok((released.unwrap_or(Position::ZERO), alter))
     }
 }

@@ -4,7 +4,7 @@ use std::ops::Bound::Excluded;
 
 use super::{RedistributeHandler, Round};
 use crate::api::{State, Step};
-use crate::handlers::planning::planning_handler;
+use crate::handlers::relocation::relocation_handler;
 use crate::limits::{MOVE_BYTES_MAX, SELECTION_ROWS_MAX};
 use crate::redistribution::Scan;
 
@@ -57,7 +57,7 @@ impl RedistributeHandler<'_> {
             }
             let from = (round.queue, key.sequence);
             let moved =
-                planning_handler!(self).plan_merge(from, (row, entry), &heir, &mut round.plan);
+                relocation_handler!(self).plan_merge(from, (row, entry), &heir, &mut round.plan);
             if let (Some(sequence), Some(due)) = (moved, entry.due) {
                 round.delays.push((heir.base.id, sequence, due));
             }

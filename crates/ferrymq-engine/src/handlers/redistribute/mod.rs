@@ -25,7 +25,7 @@ use crate::dead_letters::DeadLetters;
 use crate::entry::{Entry, Key, row_of};
 use crate::events::Events;
 use crate::handlers::moves::move_handler;
-use crate::handlers::planning::{Plan, planning_handler};
+use crate::handlers::relocation::{Plan, relocation_handler};
 use crate::jobs::Jobs;
 use crate::journal::Journal;
 use crate::limits::MOVE_SCANS_PER_STEP;
@@ -270,7 +270,7 @@ impl RedistributeHandler<'_> {
         }
         for ((key, _), row) in parcel.iter().zip(&rows) {
             let (from, to) = ((round.queue, key.sequence), (&name, &target.queue_manager));
-            planning_handler!(self).plan_departure(step, from, row, to, &way, &mut round.plan);
+            relocation_handler!(self).plan_departure(step, from, row, to, &way, &mut round.plan);
             self.redistribution
                 .note_departure(round.queue, key.sequence);
             if let Some(queue) = self.queues.get(round.queue) {
@@ -293,7 +293,7 @@ impl RedistributeHandler<'_> {
         }
         for ((key, _), row) in parcel.iter().zip(&rows) {
             let from = (round.queue, key.sequence);
-            let back = planning_handler!(self).plan_recall(step, from, row, &mut round.plan);
+            let back = relocation_handler!(self).plan_recall(step, from, row, &mut round.plan);
             if let Some((queue, sequence, due)) = back {
                 round.scan.hold_channel();
                 let newest = Sequence::new(self.journal.last_sequence());

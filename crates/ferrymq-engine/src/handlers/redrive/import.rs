@@ -7,11 +7,11 @@ use ferrymq_types::{
 };
 
 use super::RedriveHandler;
-use crate::api::{DeadLetterReply, FALLBACK_QUEUE, REMOVED_QUEUE, Step};
+use crate::api::{FALLBACK_QUEUE, PutAdmission, REMOVED_QUEUE, Reply, Step};
 use crate::bodies::memory_bytes;
 use crate::entry::ROW_BYTES;
 use crate::handlers::moves::move_handler;
-use crate::handlers::planning::{Plan, planning_handler, restored};
+use crate::handlers::relocation::{Plan, relocation_handler, restored};
 use crate::handlers::routing::{Report, check_descriptor, routing_handler};
 use crate::journal::{Detail, IMPORTED, Note};
 use crate::queues::{Known, mark_arrival};
@@ -24,7 +24,13 @@ impl RedriveHandler<'_> {
         queue: &QueueName,
         messages: Vec<(Message, Option<Timestamp>)>,
         who: &str,
-    ) -> (Position, DeadLetterReply) {
+    ) -> (Position, Reply) {
+        if self.catalog.admission() != PutAdmission::All {
+            return (
+                Position::ZERO,
+                Reply::Imported(0, Some(ReasonCode::STORAGE_NOT_AVAILABLE)),
+            );
+        }
         let mut plan = Plan::default();
         let (mut imported, mut bytes) = (0_u64, 0_u64);
         let result = messages.into_iter().try_for_each(|(message, due)| {
@@ -41,7 +47,7 @@ impl RedriveHandler<'_> {
         });
         (
             move_handler!(self).carry_out(step, plan),
-            DeadLetterReply::Imported(imported, result.err()),
+            Reply::Imported(imported, result.err()),
         )
     }
 
@@ -67,7 +73,7 @@ impl RedriveHandler<'_> {
         self.queues
             .check_room(&target, message.data_length() as u64)?;
         // The messages reach the queue only when the plan is carried out.
-        planning_handler!(self).reserve_room(&target, plan)?;
+        relocation_handler!(self).reserve_room(&target, plan)?;
         if Known::of(&message.descriptor, &message.header).is_some() {
             message.descriptor.failure.get_or_insert_default();
         } else if message.descriptor.properties.has_arrived().is_none()
@@ -93,7 +99,7 @@ impl RedriveHandler<'_> {
             detail: Detail::text(IMPORTED),
         });
         let (queue, message) = (target.base.id, Box::new(message));
-        planning_handler!(self).plan_report(Some(Report::To { queue, message }), plan);
+        relocation_handler!(self).plan_report(Some(Report::To { queue, message }), plan);
         Ok(())
     }
 
@@ -133,6 +139,6 @@ impl RedriveHandler<'_> {
                 Usage::DeadLetter
             }
         };
-        planning_handler!(self).off_queue(step, name.as_str(), usage, plan)
+        relocation_handler!(self).off_queue(step, name.as_str(), usage, plan)
     }
 }

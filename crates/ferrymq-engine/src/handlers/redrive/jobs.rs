@@ -5,7 +5,7 @@ use ferrymq_types::{JobOrder, ReasonCode, Sequence};
 use super::RedriveHandler;
 use crate::api::{Answer, ConnectionId, Failure, RequestId, Step};
 use crate::handlers::moves::move_handler;
-use crate::handlers::planning::Apart;
+use crate::handlers::relocation::Apart;
 use crate::handlers::routing::routing_handler;
 use crate::jobs::{JobWork, filter_of};
 use crate::queues::Leaving;

@@ -19,8 +19,8 @@ use ferrymq_types::{
 
 use super::handler;
 use crate::api::{
-    ConnectionId, DeadLetterReply, Failure, Move, MoveFilter, MoveTo, MovedPage, Operation, Reply,
-    RequestId, State, Step, intervention_of,
+    ConnectionId, Failure, Move, MoveFilter, MoveTo, MovedPage, Operation, Reply, RequestId, State,
+    Step, intervention_of,
 };
 use crate::bodies::Bodies;
 use crate::catalog::Catalog;
@@ -29,7 +29,7 @@ use crate::dead_letters::{Absence, DeadLetters, Origin, Surveyed, embedded_heade
 use crate::entry::Entry;
 use crate::events::Events;
 use crate::handlers::moves::move_handler;
-use crate::handlers::planning::{Moving, Plan, planning_handler, topic_of_origin};
+use crate::handlers::relocation::{Moving, Plan, relocation_handler, topic_of_origin};
 use crate::jobs::Jobs;
 use crate::journal::Journal;
 use crate::limits::{MOVE_BYTES_MAX, SELECTION_ROWS_MAX};
@@ -496,8 +496,12 @@ impl RedriveHandler<'_> {
                 message,
                 origin,
             };
-            let result =
-                planning_handler!(self).plan_operator_move(step, &page.request, moving, &mut plan);
+            let result = relocation_handler!(self).plan_operator_move(
+                step,
+                &page.request,
+                moving,
+                &mut plan,
+            );
             answer.waits_for = result.err().filter(|reason| {
                 [ReasonCode::Q_FULL, ReasonCode::STORAGE_MEDIUM_FULL].contains(reason)
                     && page.request.job.is_some()
@@ -528,10 +532,7 @@ impl RedriveHandler<'_> {
             return;
         }
         let (position, operation) = self.finish_page(step, &page.request, plan);
-        let reply = match page.operation {
-            Some(_) => DeadLetterReply::Page(answer, Box::new(operation)).into(),
-            None => Reply::MovedPage(answer),
-        };
+        let reply = Reply::MovedPage(answer, Box::new(operation));
         step.reply(id, position, Ok(reply));
     }
 

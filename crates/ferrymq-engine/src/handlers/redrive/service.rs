@@ -6,7 +6,7 @@ use super::RedriveHandler;
 use crate::api::Step;
 use crate::dead_letters::{Act, by_rule, is_open_to_rules, origin_of};
 use crate::handlers::moves::move_handler;
-use crate::handlers::planning::{Apart, Plan, planning_handler};
+use crate::handlers::relocation::{Apart, Plan, relocation_handler};
 use crate::queues::Leaving;
 use crate::requests::RowsFor;
 
@@ -108,7 +108,7 @@ impl RedriveHandler<'_> {
             };
             if let Some(rule) = waits {
                 let who = by_rule(rule);
-                planning_handler!(self).plan_stay(
+                relocation_handler!(self).plan_stay(
                     (queue, sequence),
                     &origin,
                     AccountReason::Waiting,

@@ -6,7 +6,7 @@ use ferrymq_types::{ObjectId, Sequence, UnitOfWorkId};
 
 use super::StatusHandler;
 use crate::api::{
-    AttributedCause, BackoutAction, BackoutResult, ClientReply, Effect, Event, Reply, State, Step,
+    AttributedCause, BackoutAction, BackoutResult, Effect, Event, Reply, State, Step,
 };
 use crate::entry::Entry;
 use crate::work::BTreeMap;
@@ -108,6 +108,6 @@ impl StatusHandler<'_> {
                     attempts_max: self.queues.threshold(self.catalog, queue),
                 })
             });
-        Reply::Client(ClientReply::BackedOut(results.collect()))
+        Reply::BackedOut(results.collect())
     }
 }

@@ -7,9 +7,7 @@ use ferrymq_objects::Queue;
 use ferrymq_types::{ObjectId, Position, QueueName, ReasonCode, Sequence};
 
 use super::handler;
-use crate::api::{
-    Answer, ConnectionId, DeadLetterReply, Failure, HandleId, Inquired, MessageState, Reply,
-};
+use crate::api::{Answer, ConnectionId, Failure, HandleId, Inquired, MessageState, Reply};
 use crate::catalog::Catalog;
 use crate::connections::Connections;
 use crate::dead_letters::DeadLetters;
@@ -29,6 +27,11 @@ handler! {
 }
 
 impl StatusHandler<'_> {
+    pub(crate) fn message_length(&self, queue: &QueueName, sequence: Sequence) -> Option<u32> {
+        let queue = self.catalog.local(queue).ok()?;
+        Some(self.queues.entry(queue, sequence)?.length)
+    }
+
     pub(crate) fn message_state(
         &self,
         queue: ObjectId,
@@ -50,19 +53,15 @@ impl StatusHandler<'_> {
     pub(crate) fn examine(
         &self,
         name: &QueueName,
-        question: impl FnOnce(&QueueState) -> DeadLetterReply,
+        question: impl FnOnce(&QueueState) -> Reply,
     ) -> Answer {
         let q = self.queues.get(self.catalog.local_of(name)?);
         let q = q.ok_or_else(|| Failure::of(ReasonCode::Q_DELETED, name))?;
-        Ok((q.last_change(), question(q).into()))
+        Ok((q.last_change(), question(q)))
     }
 
-    /// The attributes of what a handle has open, and what is on it now. With no handle, those of the queue manager.
-    pub(crate) fn inquire(&self, connection: ConnectionId, handle: Option<HandleId>) -> Answer {
-        let Some(handle) = handle else {
-            let attributes = Box::new(self.catalog.qmgr().attributes.clone());
-            return Ok((Position::ZERO, Reply::InquiredQueueManager(attributes)));
-        };
+    /// The attributes of what a handle has open, and what is on it now.
+    pub(crate) fn inquire(&self, connection: ConnectionId, handle: HandleId) -> Answer {
         let open = self
             .connections
             .handle_for_inquire(self.queues, connection, handle)?;

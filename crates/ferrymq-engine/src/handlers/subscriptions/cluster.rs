@@ -1,24 +1,17 @@
-//! Answers [`TopicRequest`]s, and with them moves a subscription between the members of a uniform cluster.
+//! Moves a subscription between the members of a uniform cluster.
 
-use ferrymq_objects::{Attributes, KeptKind, KeptName, Queue};
+use ferrymq_objects::{Attributes, KeptKind, KeptName, Queue, SubscriptionTerms};
 use ferrymq_types::{
     AccountReason, Change, HomeKey, Position, ReasonCode, Sequence, SubscriptionRow,
 };
 
 use super::SubscriptionHandler;
-use crate::api::{
-    Answer, ClientReply, ConnectionId, Failure, Reply, RequestId, Step, SubscriptionExport,
-    TopicReply, TopicRequest,
-};
+use crate::api::{Answer, ConnectionId, Failure, HandleId, Reply, Step, SubscriptionExport};
 use crate::handlers::messages::message_handler;
 use crate::handlers::queue_admin::queue_admin_handler;
 use crate::limits::CHANGES_PER_WRITE_SET;
 use crate::topics::{Origin, Subscription, TopicHandle, spans_cluster};
 use crate::work::{Bookmark, Page};
-
-fn at_once(reply: TopicReply) -> (Position, Reply) {
-    (Position::ZERO, Reply::Client(ClientReply::Topics(reply)))
-}
 
 /// Whether the subscribers of one may have the publications of the other, and would have got the same.
 fn is_same(one: &Subscription, other: &Subscription) -> bool {
@@ -29,94 +22,27 @@ fn is_same(one: &Subscription, other: &Subscription) -> bool {
 }
 
 impl SubscriptionHandler<'_> {
-    pub(crate) fn topic_request(
-        &mut self,
-        step: &mut Step<'_>,
-        id: RequestId,
-        connection: ConnectionId,
-        request: TopicRequest,
-    ) {
-        let done = || (Position::ZERO, Reply::Done);
-        let answer: Answer = match request {
-            TopicRequest::Watch => return self.topics.watch(self.catalog, step, id),
-            TopicRequest::SendRetained(member, listed) => {
-                return self.send_retained(step, id, connection, member, listed);
-            }
-            // They are queries, so the caller has taken them.
-            TopicRequest::Promise(_) | TopicRequest::Strays => {
-                Err(ReasonCode::UNEXPECTED_ERROR.into())
-            }
-            TopicRequest::Trust(member, wanted) => {
-                self.topics.trust(member, wanted);
-                Ok(done())
-            }
-            TopicRequest::Withdraw(member) => {
-                self.topics.withdraw(&member);
-                Ok(done())
-            }
-            TopicRequest::ExpectSubscription => Ok(at_once(TopicReply::Promised(
-                self.topics
-                    .expect_subscription(self.catalog, connection, step.now),
-            ))),
-            TopicRequest::Unexchanged => Ok(at_once(TopicReply::Members(
-                self.topics.unexchanged(self.catalog),
-            ))),
-            TopicRequest::ListRetained => Ok(at_once(TopicReply::Hashes(
-                self.topics.list_retained(self.queues),
-            ))),
-            TopicRequest::Exchanged(member) => {
-                self.topics.note_exchanged(member);
-                Ok(done())
-            }
-            TopicRequest::CheckRoom(topic) => self
-                .check_room(&topic)
-                .map(|()| done())
-                .map_err(Failure::from),
-            TopicRequest::CheckRoomFor(count) => self
-                .check_room_for(count)
-                .map(|()| done())
-                .map_err(Failure::from),
-            TopicRequest::Find(name) => self.export(&name),
-            TopicRequest::Detach(name) => {
-                self.topics.detach_for_move(connection, &name);
-                self.export(&name)
-            }
-            TopicRequest::ListEnded => Ok(at_once(TopicReply::Ended(self.topics.ended()))),
-            TopicRequest::ForgetEnded(numbers) => {
-                for number in numbers {
-                    self.end_subscription(step, number);
-                }
-                Ok(done())
-            }
-            TopicRequest::Terms(handle) => {
-                if let Some(TopicHandle::Subscription(number)) =
-                    self.topics.handle((connection, handle))
-                    && let Some(found) = self.topics.subscription(*number)
-                {
-                    Ok(at_once(TopicReply::Terms(Box::new(found.terms.clone()))))
-                } else {
-                    Err(ReasonCode::HOBJ_ERROR.into())
-                }
-            }
-            TopicRequest::FindRetained(terms) => {
-                if self
-                    .topics
-                    .has_shared_retained(self.catalog, self.queues, &terms)
-                {
-                    Ok(done())
-                } else {
-                    Err(ReasonCode::NO_RETAINED_MSG.into())
-                }
-            }
-            TopicRequest::Adopt(row, settings) => self.adopt(step, *row, &settings),
-            TopicRequest::Match(row) => self.match_copy(*row),
-            TopicRequest::DropRepeats(name, listed) => {
-                Ok((self.drop_repeats(step, &name, &listed), Reply::Done))
-            }
-            TopicRequest::EndEmpty(name) => self.end_empty(step, &name),
-            TopicRequest::Rename(name, new) => self.rename(step, &name, &new),
-        };
-        step.answer(id, answer);
+    pub(crate) fn terms_of_handle(&self, connection: ConnectionId, handle: HandleId) -> Answer {
+        if let Some(TopicHandle::Subscription(number)) = self.topics.handle((connection, handle))
+            && let Some(found) = self.topics.subscription(*number)
+        {
+            Ok((Position::ZERO, Reply::Terms(Box::new(found.terms.clone()))))
+        } else {
+            Err(ReasonCode::HOBJ_ERROR.into())
+        }
+    }
+
+    pub(crate) fn check_retained(&self, terms: &SubscriptionTerms) -> Result<(), ReasonCode> {
+        let is_found = self
+            .topics
+            .has_shared_retained(self.catalog, self.queues, terms);
+        is_found.then_some(()).ok_or(ReasonCode::NO_RETAINED_MSG)
+    }
+
+    pub(crate) fn forget_ended(&mut self, step: &mut Step<'_>, numbers: Vec<u64>) {
+        for number in numbers {
+            self.end_subscription(step, number);
+        }
     }
 
     /// Ends an application's subscription. Its `DEST` queue still gets the publications that other members have accepted.
@@ -169,7 +95,7 @@ impl SubscriptionHandler<'_> {
             .map_or(0, |queue| queue.depth())
     }
 
-    fn export(&self, name: &str) -> Answer {
+    pub(crate) fn export(&self, name: &str) -> Answer {
         let ((number, subscription), qmgr) = (self.named(name)?, self.catalog.qmgr());
         let queue = subscription.managed.as_ref().map(|(_, name)| name.clone());
         let definition = queue.as_ref().and_then(|name| qmgr.queues.get(name));
@@ -187,8 +113,7 @@ impl SubscriptionHandler<'_> {
             spans_cluster: spans_cluster(qmgr, &subscription.terms),
             topic: subscription.terms.topic.to_string(),
         };
-        let (_, reply) = at_once(TopicReply::Subscription(Box::new(export)));
-        Ok((self.journal.position(), reply))
+        Ok((self.journal.position(), Reply::Exported(Box::new(export))))
     }
 
     /// The number of the subscription here that equals another member's.
@@ -203,7 +128,7 @@ impl SubscriptionHandler<'_> {
         Ok(number)
     }
 
-    fn match_copy(&self, row: SubscriptionRow) -> Answer {
+    pub(crate) fn match_copy(&self, row: SubscriptionRow) -> Answer {
         let theirs = Subscription::from_row(self.catalog, row).ok_or(ReasonCode::OBJECT_DAMAGED)?;
         self.counterpart(&theirs)?;
         self.catalog
@@ -212,7 +137,7 @@ impl SubscriptionHandler<'_> {
     }
 
     /// It exists already if a command defined it, or if an earlier attempt was interrupted.
-    fn adopt(
+    pub(crate) fn adopt(
         &mut self,
         step: &mut Step<'_>,
         row: SubscriptionRow,
@@ -250,7 +175,12 @@ impl SubscriptionHandler<'_> {
         self.export(&name)
     }
 
-    fn drop_repeats(&mut self, step: &mut Step<'_>, name: &str, listed: &[Sequence]) -> Position {
+    pub(crate) fn drop_repeats(
+        &mut self,
+        step: &mut Step<'_>,
+        name: &str,
+        listed: &[Sequence],
+    ) -> Position {
         let managed = self.named(name).ok().and_then(|(_, s)| s.managed.as_ref());
         let Some(&(queue, _)) = managed else {
             return Position::ZERO;
@@ -268,7 +198,7 @@ impl SubscriptionHandler<'_> {
         self.journal.position()
     }
 
-    fn end_empty(&mut self, step: &mut Step<'_>, name: &str) -> Answer {
+    pub(crate) fn end_empty(&mut self, step: &mut Step<'_>, name: &str) -> Answer {
         let (number, subscription) = self.named(name)?;
         if !subscription.users.is_empty() || self.depth(subscription) > 0 {
             return Err(Failure::of(ReasonCode::OBJECT_IN_USE, &name));
@@ -279,7 +209,7 @@ impl SubscriptionHandler<'_> {
         Ok((self.journal.position(), Reply::Done))
     }
 
-    fn rename(&mut self, step: &mut Step<'_>, name: &str, new: &str) -> Answer {
+    pub(crate) fn rename(&mut self, step: &mut Step<'_>, name: &str, new: &str) -> Answer {
         let (number, subscription) = self.named(name)?;
         if !subscription.users.is_empty() || subscription.origin != Origin::Durable {
             return Err(Failure::of(ReasonCode::SUBSCRIPTION_IN_USE, &name));

@@ -89,7 +89,7 @@ impl SubscriptionHandler<'_> {
     }
 
     /// Whether a durable subscription to this topic can get a managed queue now.
-    pub(super) fn check_room(&self, topic: &str) -> Result<(), ReasonCode> {
+    pub(crate) fn check_room(&self, topic: &str) -> Result<(), ReasonCode> {
         let model = self
             .catalog
             .qmgr()
@@ -101,7 +101,7 @@ impl SubscriptionHandler<'_> {
         self.check_room_for(1)
     }
 
-    pub(super) fn check_room_for(&self, count: usize) -> Result<(), ReasonCode> {
+    pub(crate) fn check_room_for(&self, count: usize) -> Result<(), ReasonCode> {
         if self.catalog.dynamic_room(DURABLE_QUEUES) < count {
             Err(ReasonCode::RESOURCE_PROBLEM)
         } else if !self.catalog.puts_allowed() {

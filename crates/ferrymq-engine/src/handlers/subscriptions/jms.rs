@@ -8,7 +8,7 @@ use ferrymq_types::{AttributeValue, Position, ReasonCode};
 
 use super::{SubscriptionHandler, differences};
 use crate::api::{
-    Answer, ClientReply, ConnectionId, Failure, JmsSubscription, Reply, Step, Subscribe, TopicName,
+    Answer, ConnectionId, Failure, JmsSubscription, Reply, Step, Subscribe, TopicName,
 };
 use crate::topics::{JmsTerms, Subscription, jms_subscription_name};
 
@@ -175,8 +175,8 @@ impl SubscriptionHandler<'_> {
             shared: jms.shared,
             no_local: jms.no_local.is_some(),
         };
-        let reply = ClientReply::Subscription(Box::new(found));
-        Ok((subscription.position, Reply::Client(reply)))
+        let reply = Reply::Subscription(Box::new(found));
+        Ok((subscription.position, reply))
     }
 
     pub(crate) fn unsubscribe_jms(

@@ -612,7 +612,7 @@ impl SubscriptionHandler<'_> {
             }
         }
         let warning = ReasonCode::NONE;
-        Some(Ok((after, Reply::Closed { warning })))
+        Some(Ok((after, Reply::Closed(warning))))
     }
 
     /// The connection is gone: its topics are closed, and its subscriptions that are not durable end.

@@ -142,7 +142,7 @@ impl SubscriptionHandler<'_> {
     }
 
     /// Sends another member the retained publications that are not in its list. 2437 if there are none.
-    pub(super) fn send_retained(
+    pub(crate) fn send_retained(
         &mut self,
         step: &mut Step<'_>,
         id: RequestId,

@@ -194,10 +194,7 @@ impl TransmitHandler<'_> {
         self.queues.count_get(p.queue, step.now);
         self.queues.watch(self.catalog, p.queue, Watched::Got);
         self.channels.handed_out(&p.channel, locked, fast);
-        let reply = Reply::Transmissions {
-            messages: transmissions,
-            more: p.more,
-        };
+        let reply = Reply::Transmissions(transmissions, p.more);
         step.reply(id, after, Ok(reply));
     }
 

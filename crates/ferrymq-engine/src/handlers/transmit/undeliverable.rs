@@ -15,7 +15,7 @@ use crate::dead_letters::{note_route, record_channel};
 use crate::entry::{ROW_BYTES, row_of};
 use crate::handlers::messages::message_handler;
 use crate::handlers::moves::move_handler;
-use crate::handlers::planning::{Moved, Plan, planning_handler};
+use crate::handlers::relocation::{Moved, Plan, relocation_handler};
 use crate::handlers::routing::{beside_original, routing_handler};
 use crate::journal::{Detail, Note};
 use crate::requests::{Pending, PendingDeadLetter};
@@ -203,7 +203,7 @@ impl TransmitHandler<'_> {
             reason: AccountReason::DeadLettered(reason),
             who: format!("channel {channel}"),
         };
-        planning_handler!(self).plan_way(step, (queue, sequence), row, &way, moved, &mut plan);
+        relocation_handler!(self).plan_way(step, (queue, sequence), row, &way, moved, &mut plan);
         let position = move_handler!(self).carry_out(step, plan);
         if row_changed {
             self.channels.sender_written(channel, position);
@@ -226,7 +226,7 @@ impl TransmitHandler<'_> {
         let beside = beside.saturating_add(ROW_BYTES);
         let report =
             routing_handler!(self).make_report(step, message, requested, reason.get(), beside);
-        planning_handler!(self).plan_report(report, plan);
+        relocation_handler!(self).plan_report(report, plan);
     }
 
     fn dead_letter_failure(&self, reason: ReasonCode) -> Failure {

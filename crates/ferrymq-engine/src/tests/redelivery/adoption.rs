@@ -5,8 +5,8 @@ use ferrymq_types::UnitOfWorkId;
 
 use super::service::wait;
 use super::*;
+use crate::request;
 use crate::tests::harness::local;
-use crate::{DeadLetterReply, DeadLetterRequest};
 
 /// `A` is on the first page, and `Z` on the fourth.
 fn crowded() -> World {
@@ -70,15 +70,7 @@ fn overdue_dead_letters_are_counted_across_pages() {
     }
     policy(&mut w, ">", |p| p.dead_letter_expiry = Some(10));
     wait(&mut w, Duration::ZERO);
-    let overdue = w.query(Request::DeadLetters(Box::new(
-        DeadLetterRequest::TakeOverdue,
-    )));
-    let Ok(Reply::DeadLetters(overdue)) = overdue else {
-        panic!("{overdue:?}");
-    };
-    assert!(
-        matches!(*overdue, DeadLetterReply::Overdue(450)),
-        "{overdue:?}"
-    );
+    let overdue = w.query(request::TakeOverdue);
+    assert!(matches!(overdue, Ok(Reply::Overdue(450))), "{overdue:?}");
     assert_eq!((w.depth("DLQ.A"), w.depth("DLQ.Z")), (0, 7));
 }

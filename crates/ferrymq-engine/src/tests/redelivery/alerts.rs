@@ -7,9 +7,10 @@ use ferrymq_types::ObjectName;
 use super::moves::{GONE, page, request};
 use super::*;
 use crate::limits::ALERT_INTERVAL;
+use crate::request;
 
 pub(super) fn raised(w: &mut World) -> Vec<(String, Alert)> {
-    match w.answer(C1, Request::Alerts).1 {
+    match w.answer(C1, request::Alerts).1 {
         Ok(Reply::Alerts(alerts)) => {
             let alerts = alerts.into_iter();
             alerts

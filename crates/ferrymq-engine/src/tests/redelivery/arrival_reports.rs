@@ -9,7 +9,7 @@ use super::stored_fields::bind_as;
 use super::subscribers::{TOPIC, publication, subscribe};
 use super::*;
 use crate::tests::random::Chance;
-use crate::{DeadLetterRequest, Edited, Move, MoveTo, Put, REMOVED_QUEUE};
+use crate::{Edited, Move, MoveTo, Put, REMOVED_QUEUE, request};
 
 const COA: u32 = 0x100;
 
@@ -28,7 +28,7 @@ fn refuse(w: &mut World, report: u32) {
 fn dead_letter(w: &mut World, mut message: Put) {
     let (d, full) = (&mut message.descriptor, ReasonCode::Q_FULL);
     message.header = DeadLetterHeader::wrap(d, &message.header, full, "A", "QM1", "IN", w.now);
-    w.done_put(C2, Request::Put(Box::new(message)));
+    w.done_put(C2, message);
 }
 
 fn report_lengths(w: &mut World) -> Vec<usize> {
@@ -105,7 +105,7 @@ fn regression_a_parked_copy_confirms_its_arrival_only_if_its_subscription_refuse
     w.alter_local("XQ", |queue| queue.usage = Usage::DeadLetter);
     let queue = subscribe(w, TOPIC, true);
     let limits = ["MAXDEPTH", "BOTHRESH"].map(|it| (it, AttributeValue::Number(1)));
-    let alter = Request::AlterQueue {
+    let alter = request::AlterQueue {
         queue: queue_name(&queue),
         attributes: limits.into_iter().collect(),
     };
@@ -174,7 +174,7 @@ fn transmit(w: &mut World, is_refused: bool) {
     if is_refused {
         dead_letter(w, message);
     } else {
-        w.done_put(C2, Request::Put(Box::new(message)));
+        w.done_put(C2, message);
     }
 }
 
@@ -262,7 +262,7 @@ fn regression_a_message_that_was_exported_from_its_destination_has_arrived() {
     let w = &mut World::new();
     bind_as(w, "");
     w.put(asking("A", COA));
-    let import = DeadLetterRequest::ImportScheduled {
+    let import = request::Import {
         queue: queue_name("DLQ"),
         messages: vec![(Message::clone(&w.get(get("A")).1.message), None)],
         who: "ann".into(),
@@ -278,7 +278,7 @@ fn regression_the_dead_letter_of_a_copy_names_the_publishers_reply_to_queue_mana
     for is_of_older_release in [false, true] {
         let w = &mut World::new();
         let queue = subscribe(w, TOPIC, true);
-        let alter = Request::AlterQueue {
+        let alter = request::AlterQueue {
             queue: queue_name(&queue),
             attributes: [("MAXDEPTH", AttributeValue::Number(0))]
                 .into_iter()
@@ -294,7 +294,7 @@ fn regression_the_dead_letter_of_a_copy_names_the_publishers_reply_to_queue_mana
         if is_of_older_release {
             let mut message = Message::clone(&w.get(get("DLQ")).1.message);
             message.descriptor.reply_to_queue_manager.clear();
-            let import = DeadLetterRequest::ImportScheduled {
+            let import = request::Import {
                 queue: queue_name("DLQ"),
                 messages: vec![(message, None)],
                 who: "ann".into(),

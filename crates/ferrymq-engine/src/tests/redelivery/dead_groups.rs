@@ -4,13 +4,13 @@ use ferrymq_types::{MessageId, QueueName};
 
 use super::moves::{dead, page, request};
 use super::*;
-use crate::{DeadGroup, DumpItem, MoveTo};
+use crate::{DeadGroup, DumpItem, MoveTo, request};
 
 /// All groups, read one at a time.
 fn groups(w: &mut World) -> Vec<DeadGroup> {
     let (mut all, mut after) = (Vec::new(), None);
     loop {
-        let ask = Request::DeadGroups { after, limit: 1 };
+        let ask = request::DeadGroups { after, limit: 1 };
         let page = match w.answer(C1, ask).1 {
             Ok(Reply::DeadGroups(page)) => page,
             other => panic!("{other:?}"),
@@ -51,7 +51,7 @@ fn groups_are_kept_as_messages_come_and_go() {
         syncpoint: Some(unit(70)),
         ..get("A")
     };
-    w.answer(C2, Request::Get(in_unit)).1.unwrap();
+    w.answer(C2, in_unit).1.unwrap();
     w.disconnect(C2);
     let found = of(&mut w, "DLQ.A");
     let counts: Vec<(u64, &str)> = found.iter().map(|g| (g.count, g.cause.as_str())).collect();
@@ -69,7 +69,7 @@ fn groups_are_kept_as_messages_come_and_go() {
 }
 
 fn find(w: &mut World, message_id: MessageId) -> Option<DumpItem> {
-    match w.answer(C1, Request::FindDead { message_id }).1 {
+    match w.answer(C1, request::FindDead { message_id }).1 {
         Ok(Reply::Dump(mut found)) => found.pop(),
         other => panic!("{other:?}"),
     }
@@ -89,7 +89,7 @@ fn a_dead_message_is_found_by_its_id_whatever_becomes_of_it_there() {
         ..get("DLQ.A")
     };
     get.matching.message_id = Some(id);
-    w.answer(C2, Request::Get(get)).1.unwrap();
+    w.answer(C2, get).1.unwrap();
     assert!(find(&mut w, id).unwrap().held);
     // A message that lives is not meant, and neither is any.
     let (_, live) = w.put(put("FIFO", "x"));

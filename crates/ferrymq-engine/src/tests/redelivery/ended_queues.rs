@@ -63,7 +63,7 @@ fn last_attempt(backout_queue: &str) -> (World, String) {
         syncpoint: Some(unit(1)),
         ..get(&queue)
     };
-    w.answer(C2, Request::Get(get)).1.unwrap();
+    w.answer(C2, get).1.unwrap();
     assert_eq!(w.disk.len(), 1);
     w.reads = false;
     (w, queue)
@@ -171,7 +171,7 @@ fn the_fallback_queue_is_for_operators_only() {
     }
     connect(&mut w, C2, "shop");
     assert_eq!(
-        w.refusal(C2, Request::Get(get(FALLBACK_QUEUE))),
+        w.refusal(C2, get(FALLBACK_QUEUE)),
         ReasonCode::NOT_AUTHORIZED
     );
     assert_eq!(
@@ -273,7 +273,7 @@ fn gets_pause_once_failures_on_a_full_disk_have_used_the_reserve() {
         fail_once(&mut w, &queue, number);
     }
     assert_eq!(w.rows.bodies.len(), 90);
-    let refusal = w.refusal(C1, Request::Get(get(&queue)));
+    let refusal = w.refusal(C1, get(&queue));
     assert_eq!(refusal, ReasonCode::GET_INHIBITED);
     w.input(Input::SpaceChanged { puts_allowed: true });
     assert_eq!(w.get_text(&queue).len(), 3_000_000);

@@ -18,8 +18,8 @@ use crate::tests::harness::{correlation, definitions};
 use crate::tests::random::Chance;
 use crate::tests::triggers::{fired, monitored};
 use crate::{
-    BackOutCause, DeadLetterReply, DeadLetterRequest, Edited, JobControl, Limits, Move, MoveExpiry,
-    MoveTo, Operation, Put, REMOVED_QUEUE,
+    BackOutCause, Edited, JobControl, Limits, Move, MoveExpiry, MoveTo, Operation, Put,
+    REMOVED_QUEUE, request,
 };
 
 const SEEDS: u64 = 40;
@@ -49,7 +49,7 @@ fn dump(w: &mut World) -> Dump {
     }
     let mut all = Dump::new();
     for (queue, name, sequence, entry) in entries {
-        let DeadLetterReply::State(Some(state)) = ask(w, DeadLetterRequest::State(queue, sequence))
+        let Reply::MessageState(Some(state)) = ask(w, request::MessageState(queue, sequence))
         else {
             panic!("{name}/{sequence} has no state");
         };
@@ -84,11 +84,8 @@ fn assert_same(now: &Dump, before: &Dump, context: &str) {
     }
 }
 
-pub(super) fn ask(w: &mut World, request: DeadLetterRequest) -> DeadLetterReply {
-    match w.answer(C1, Request::DeadLetters(Box::new(request))).1 {
-        Ok(Reply::DeadLetters(reply)) => *reply,
-        other => panic!("{other:?}"),
-    }
+pub(super) fn ask(w: &mut World, request: impl Into<Request>) -> Reply {
+    w.answer(C1, request).1.unwrap()
 }
 
 fn settle(w: &mut World) {
@@ -105,8 +102,8 @@ fn settle(w: &mut World) {
 pub(super) fn operate(w: &mut World, page: Move, id: u64, of_operation: Option<u64>) -> u64 {
     let mut operation = Operation::default();
     (operation.id, operation.of_operation) = (Some(id), of_operation);
-    let request = DeadLetterRequest::Page(Box::new(page), Box::new(operation));
-    let DeadLetterReply::Page(page, _) = ask(w, request) else {
+    let request = request::MovePage(Box::new(page), Some(Box::new(operation)));
+    let Reply::MovedPage(page, _) = ask(w, request) else {
         panic!("no page");
     };
     settle(w);
@@ -114,7 +111,7 @@ pub(super) fn operate(w: &mut World, page: Move, id: u64, of_operation: Option<u
 }
 
 pub(super) fn undo(w: &mut World, id: u64) -> u64 {
-    let DeadLetterReply::Queues(sources) = ask(w, DeadLetterRequest::UndoSources(Some(id))) else {
+    let Reply::QueueNames(sources) = ask(w, request::UndoSources(Some(id))) else {
         panic!("no queues");
     };
     let back = |queue: &ferrymq_types::QueueName| request(queue.as_str(), MoveTo::Back);
@@ -123,7 +120,7 @@ pub(super) fn undo(w: &mut World, id: u64) -> u64 {
 }
 
 pub(super) fn control(w: &mut World, id: u32, control: JobControl) {
-    let answer = w.answer(C1, Request::ControlJob { id, control }).1;
+    let answer = w.answer(C1, request::ControlJob { id, control }).1;
     assert!(matches!(answer, Ok(Reply::Job(_))), "{answer:?}");
     settle(w);
 }
@@ -150,7 +147,7 @@ pub(super) fn job_order(from: &str, to: Option<&str>, limit: u64) -> JobOrder {
 
 fn start_job_to(w: &mut World, from: &str, to: Option<&str>, limit: u64) -> u32 {
     let order = job_order(from, to, limit);
-    let Ok(Reply::Job(job)) = w.answer(C1, Request::PlanJob(Box::new(order))).1 else {
+    let Ok(Reply::Job(job)) = w.answer(C1, request::PlanJob(Box::new(order), None)).1 else {
         panic!("no job");
     };
     control(w, job.id, JobControl::Start);
@@ -211,7 +208,7 @@ fn filled(chance: &mut Chance, persistent_only: bool) -> World {
                 ..BackOutCause::backed_out()
             }));
             let id = unit(number);
-            w.done(C1, Request::BackOut { id, cause });
+            w.done(C1, request::BackOut { id, cause });
         }
         w.pass(Duration::from_millis(7));
     }
@@ -439,7 +436,7 @@ fn an_import_stores_the_due_time() {
     w.put(put("A", "x"));
     let message = Message::clone(&w.get(get("A")).1.message);
     let due = w.until(HOUR);
-    let import = DeadLetterRequest::ImportScheduled {
+    let import = request::Import {
         queue: queue_name("A"),
         messages: vec![(message, due)],
         who: "operator".to_owned(),
@@ -501,7 +498,7 @@ fn regression_a_scheduled_message_that_is_delivered_early_triggers() {
 }
 
 fn progress(w: &mut World) -> JobProgress {
-    match w.answer(C1, Request::Jobs).1 {
+    match w.answer(C1, request::Jobs).1 {
         Ok(Reply::Jobs(jobs)) => jobs[0].progress.clone(),
         other => panic!("{other:?}"),
     }
@@ -571,8 +568,8 @@ fn a_purge_that_a_full_disk_refuses_is_previewed_as_refused() {
             dry_run,
             ..request("A", PURGE)
         };
-        let purge = DeadLetterRequest::Page(Box::new(page), Box::default());
-        let DeadLetterReply::Page(page, operation) = ask(&mut w, purge) else {
+        let purge = request::MovePage(Box::new(page), Some(Box::default()));
+        let Reply::MovedPage(page, operation) = ask(&mut w, purge) else {
             panic!("no page");
         };
         let full = ReasonCode::STORAGE_MEDIUM_FULL;
@@ -610,10 +607,10 @@ fn regression_a_page_that_is_read_when_a_clear_begins_moves_nothing() {
     w.reads = false;
     let mut page = request("A", MoveTo::Queue(queue_name("B")));
     page.after = w.rows.messages.keys().nth(DEEP - 5).unwrap().1;
-    let asked = w.ask(C1, Request::Move(Box::new(page)));
+    let asked = w.ask(C1, request::MovePage(Box::new(page), None));
     w.ask(C1, clear("A"));
     w.read_rows();
-    assert!(matches!(&w.replies[&asked].1, Ok(Reply::MovedPage(page)) if page.end));
+    assert!(matches!(&w.replies[&asked].1, Ok(Reply::MovedPage(page, _)) if page.end));
     finish(&mut w);
     assert_eq!(w.engine.message_count(), 0);
 }

@@ -33,7 +33,7 @@ fn carrying(queue: &str, record: FailureRecord) -> Put {
 }
 
 fn receive(w: &mut World, message: Put) -> bool {
-    w.answer(C2, Request::Put(Box::new(message))).1.is_ok()
+    w.answer(C2, message).1.is_ok()
 }
 
 /// QM1 after QM0 has sent it a dead letter for `BO`. It has its own queue `A`, and routes to QM0 and QM3.

@@ -3,7 +3,7 @@
 use ferrymq_types::{JobFilter, JobOrder, JobRow, JobState};
 
 use super::*;
-use crate::JobControl;
+use crate::{JobControl, request};
 
 fn order(from: &str) -> JobOrder {
     JobOrder {
@@ -30,7 +30,7 @@ fn dead(count: u32) -> World {
         let messages = vec![w.get_in("A", unit(1)).1.sequence];
         w.done(
             C1,
-            Request::Settle {
+            request::Settle {
                 of: unit(1),
                 messages,
                 settlement: crate::Settlement::BackOut(None),
@@ -44,7 +44,7 @@ fn dead(count: u32) -> World {
 }
 
 fn plan(w: &mut World, order: JobOrder) -> u32 {
-    match w.answer(C1, Request::PlanJob(Box::new(order))).1 {
+    match w.answer(C1, request::PlanJob(Box::new(order), None)).1 {
         Ok(Reply::Job(job)) => {
             assert_eq!(job.state, JobState::Planned);
             job.id
@@ -54,13 +54,13 @@ fn plan(w: &mut World, order: JobOrder) -> u32 {
 }
 
 fn control(w: &mut World, id: u32, control: JobControl) {
-    let answer = w.answer(C1, Request::ControlJob { id, control }).1;
+    let answer = w.answer(C1, request::ControlJob { id, control }).1;
     assert!(matches!(answer, Ok(Reply::Job(_))), "{answer:?}");
     settle(w);
 }
 
 fn job(w: &mut World, id: u32) -> JobRow {
-    match w.answer(C1, Request::Jobs).1 {
+    match w.answer(C1, request::Jobs).1 {
         Ok(Reply::Jobs(jobs)) => jobs.into_iter().find(|job| job.id == id).unwrap(),
         other => panic!("{other:?}"),
     }
@@ -207,7 +207,7 @@ fn a_job_is_halted_goes_on_and_is_cancelled_and_two_do_not_meet() {
     let other = plan(&mut w, paced);
     control(&mut w, id, JobControl::Start);
     // I12.
-    let refused = Request::ControlJob {
+    let refused = request::ControlJob {
         id: other,
         control: JobControl::Start,
     };
@@ -227,12 +227,12 @@ fn a_job_is_halted_goes_on_and_is_cancelled_and_two_do_not_meet() {
     // Untouched messages stay where they are.
     assert_eq!(w.depth("A") + w.depth("DLQ.A"), 30);
     assert!(w.depth("DLQ.A") > 20);
-    let again = Request::ControlJob {
+    let again = request::ControlJob {
         id,
         control: JobControl::Start,
     };
     assert_eq!(w.refusal(C1, again), ReasonCode::OPTIONS_ERROR);
-    let unknown = Request::ControlJob {
+    let unknown = request::ControlJob {
         id: 77,
         control: JobControl::Start,
     };

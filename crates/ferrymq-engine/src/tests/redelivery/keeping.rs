@@ -2,7 +2,7 @@
 
 use super::moves::{dead, page, request};
 use super::*;
-use crate::{Browsed, Move, MoveTo};
+use crate::{Browsed, Move, MoveTo, request};
 
 fn to(queue: &str) -> MoveTo {
     MoveTo::Queue(queue_name(queue))
@@ -193,12 +193,12 @@ fn regression_a_queue_with_the_name_of_a_dead_letter_queue_is_changed_and_delete
         let queue = ferrymq_objects::Queue::Local(queue);
         qmgr.queues.insert(name.clone(), queue);
     });
-    let close = |closing| Request::CloseQueue {
+    let close = |closing| request::CloseQueue {
         queue: name.clone(),
         closing,
         who: "operator".to_owned(),
     };
-    let reopen = || Request::ReopenQueue {
+    let reopen = || request::ReopenQueue {
         queue: name.clone(),
     };
     let delete = || close(Closing::Deletion { purge: false });

@@ -12,7 +12,7 @@ use crate::tests::handles::{self, SHARED};
 use crate::tests::harness::correlation;
 use crate::tests::prefetch::{fetch, fetched, jms, prefetch, settle};
 use crate::tests::triggers::{fired, monitored};
-use crate::{ClientReply, ClientRequest, Many, Put, RequestId, Settlement};
+use crate::{FailedCalls, Many, Put, RequestId, Settlement, request};
 
 const ACKNOWLEDGE: Settlement = Settlement::Commit(None);
 
@@ -133,13 +133,13 @@ fn a_get_by_id_passes_an_abandoned_message_but_waits_for_one_in_use() {
         let mut reply = keyed("A", "a2");
         reply.descriptor.correlation_id = correlation(2);
         wanted.wait_until = w.until(60 * SECOND);
-        let first = w.ask(C2, Request::Get(wanted.clone()));
+        let first = w.ask(C2, wanted.clone());
         w.put(reply.clone());
         assert!(w.got(first).is_some());
 
         w.begin(C1, unit(1));
         w.get_in("A", unit(1));
-        let second = w.ask(C2, Request::Get(wanted));
+        let second = w.ask(C2, wanted);
         w.put(reply);
         w.back_out(C1, unit(1));
         assert!(w.got(second).is_none());
@@ -151,7 +151,7 @@ fn a_get_by_id_passes_an_abandoned_message_but_waits_for_one_in_use() {
 /// The get of a consumer that wants every key but `c`.
 fn selecting(w: &mut World, syncpoint: Option<UnitOfWorkId>) -> Get {
     let selector = ferrymq_selector::Selector::parse("JMSXGroupID <> 'c'").unwrap();
-    let open = Request::Open {
+    let open = request::Open {
         selector: Some(selector.into()),
         name: ObjectName::local(queue_name("A")),
         options: SHARED,
@@ -179,12 +179,12 @@ fn regression_a_selector_does_not_change_the_order_of_a_batch() {
         jms(&mut w, 1, false);
         let waiting = selecting(&mut w, syncpoint);
         // Its walk reaches the end of the queue, and stays there between its requests.
-        let request = w.ask(C1, Request::Get(waiting.clone()));
+        let request = w.ask(C1, waiting.clone());
         for text in ["z0", "a1", "a2", "c1", "b1"] {
             w.put(keyed("A", text));
         }
         assert_eq!(texts(&w, request), "z0");
-        let request = w.ask(C1, Request::Get(waiting));
+        let request = w.ask(C1, waiting);
         assert_eq!(texts(&w, request), expected);
     }
 }
@@ -193,7 +193,7 @@ fn regression_a_selector_does_not_change_the_order_of_a_batch() {
 fn regression_a_waiting_selector_gets_the_puts_of_a_commit_in_order() {
     let mut w = ordered("");
     let waiting = selecting(&mut w, None);
-    let request = w.ask(C1, Request::Get(waiting));
+    let request = w.ask(C1, waiting);
     w.begin(C1, unit(1));
     for text in ["a1", "b1", "c1", "a2"] {
         w.put(Put {
@@ -212,7 +212,7 @@ fn regression_a_selector_gets_keys_that_one_commit_frees_in_order() {
         prefetch(&mut w, "A", 1);
         w.put(keyed("A", "z1"));
         let next = selecting(&mut w, None);
-        let ask = |w: &mut World| w.ask(C1, Request::Get(next.clone()));
+        let ask = |w: &mut World| w.ask(C1, next.clone());
         let first = ask(&mut w);
         assert_eq!(texts(&w, first), "z1");
         let waiting = is_waiting.then(|| ask(&mut w));
@@ -232,13 +232,13 @@ fn regression_a_selector_finds_the_successor_of_a_message_that_it_expires() {
     w.put(keyed("A", "a2"));
     w.put(keyed("A", "z1"));
     let next = selecting(&mut w, None);
-    let first = w.ask(C1, Request::Get(next.clone()));
+    let first = w.ask(C1, next.clone());
     assert_eq!(texts(&w, first), "z1");
     w.back_out(C1, unit(1));
     w.put(keyed("A", "b1"));
     // Without a tick, so that the get meets the expired message.
     w.now = w.now.saturating_add(2 * SECOND);
-    let second = w.ask(C1, Request::Get(next));
+    let second = w.ask(C1, next);
     assert_eq!(texts(&w, second), "a2 b1");
 }
 
@@ -259,10 +259,10 @@ fn an_indexed_selector_declines_the_key_that_is_reserved_for_it() {
         source: get("A").source,
         ..selecting(&mut w, Some(unit(1)))
     };
-    let first = w.ask(C1, Request::Get(urgent.clone()));
+    let first = w.ask(C1, urgent.clone());
     let a1 = fetched(&w, first)[0];
     settle(&mut w, 1, a1, ACKNOWLEDGE);
-    w.ask(C1, Request::Get(urgent));
+    w.ask(C1, urgent);
     w.put(keyed("A", "a2"));
     assert_eq!(w.get_text("A"), "a2");
 }
@@ -273,10 +273,10 @@ fn a_selector_examines_no_blocked_message() {
     let selector = Some(ferrymq_selector::Selector::parse("x = 1").unwrap().into());
     let (_, reply) = w.answer(
         C1,
-        Request::Get(Get {
+        Get {
             selector,
             ..get("A")
-        }),
+        },
     );
     assert!(
         matches!(reply, Ok(Reply::NothingSelected { examined: 1 })),
@@ -298,15 +298,11 @@ fn a_jms_transaction_gets_the_next_message_once_the_last_has_joined() {
     assert!(w.is_empty("A"));
     w.begin(C1, unit(3));
     settle(&mut w, 1, a2, Settlement::Join(unit(3)));
-    let commit = ClientRequest::Commit {
+    let commit = request::Commit {
         id: unit(3),
-        failures_seen: 0,
-        failures_outside: 0,
+        failures: Some(FailedCalls::default()),
     };
-    assert_eq!(
-        w.refusal(C1, Request::Client(commit)),
-        ReasonCode::BACKED_OUT
-    );
+    assert_eq!(w.refusal(C1, commit), ReasonCode::BACKED_OUT);
     expect(&mut w, 1, "a1");
 }
 
@@ -317,12 +313,12 @@ fn a_further_consumer_of_a_jms_transaction_shares_its_keys() {
     let a1 = expect(&mut w, 1, "a1");
     w.begin(C1, unit(2));
     settle(&mut w, 1, a1, Settlement::Join(unit(2)));
-    let begin = ClientRequest::BeginJmsPrefetch {
+    let begin = request::BeginJmsPrefetch {
         id: unit(3),
         is_transacted: true,
         shares_keys_with: Some(unit(1)),
     };
-    w.done(C1, Request::Client(begin));
+    w.done(C1, begin);
     assert!(w.is_empty("A"));
     expect(&mut w, 3, "a2");
 }
@@ -360,21 +356,18 @@ fn a_jms_consumer_that_acknowledges_in_batches_gets_more_only_when_it_drains() {
     });
     let drain = w.ask(
         C1,
-        Request::Get(Get {
+        Get {
             many,
             syncpoint: Some(unit(1)),
             ..get("A")
-        }),
+        },
     );
     assert_eq!(texts(&w, drain), "a2");
 
     let (next, other) = (fetch(&mut w, "A", 1), prefetch(&mut w, "A", 2));
     w.put(keyed("A", "a4"));
     tick_for(&mut w, 2 * SECOND);
-    assert!(matches!(
-        w.replies[&next].1,
-        Ok(Reply::Client(ClientReply::AwaitsSettlement))
-    ));
+    assert!(matches!(w.replies[&next].1, Ok(Reply::AwaitsSettlement)));
     assert_eq!(texts(&w, other), "");
 
     // It was only slow.
@@ -398,7 +391,7 @@ fn regression_a_message_that_is_acknowledged_after_a_release_is_not_repeated() {
         syncpoint: Some(unit(1)),
         ..get("A")
     };
-    let drain = w.ask(C1, Request::Get(drain));
+    let drain = w.ask(C1, drain);
     let a2 = fetched(&w, drain)[0];
     settle(&mut w, 1, a1, Settlement::BackOut(None));
     settle(&mut w, 1, a2, ACKNOWLEDGE);
@@ -464,7 +457,7 @@ fn a_new_order_key_applies_to_the_messages_on_the_queue() {
         tick_for(&mut w, Duration::ZERO);
         assert!(["b1", "b1 -1"].contains(&texts(&w, waiting).as_str()));
         order_by(&mut w, "A", "");
-        let single = w.ask(C2, Request::Get(get("A")));
+        let single = w.ask(C2, get("A"));
         tick_for(&mut w, Duration::ZERO);
         assert_eq!(w.got(single).unwrap().1.message.body, "a2");
     }
@@ -474,7 +467,7 @@ fn a_new_order_key_applies_to_the_messages_on_the_queue() {
 fn the_message_of_a_cancelled_get_returns_to_the_front_of_its_key() {
     let mut w = ordered("a1 a2");
     let (queue, (_, got)) = (queue_name("A"), w.get(get("A")));
-    w.done(C1, Request::Client(ClientRequest::Restore { queue, got }));
+    w.done(C1, request::Restore { queue, got });
     w.crash();
     assert_eq!([w.get_text("A"), w.get_text("A")], ["a1", "a2"]);
     assert!(w.rows.bodies.is_empty());
@@ -529,12 +522,12 @@ fn an_xa_branch_blocks_its_key_until_it_ends() {
         (true, BranchEnd::BackOut(None), "a1"),
     ] {
         let mut w = ordered("a1 a2 b1");
-        let consumer = ClientRequest::BeginJmsPrefetch {
+        let consumer = request::BeginJmsPrefetch {
             id: unit(9),
             is_transacted: true,
             shares_keys_with: None,
         };
-        w.done(C1, Request::Client(consumer));
+        w.done(C1, consumer);
         let first = expect(&mut w, 9, "a1");
         w.begin(C1, unit(1));
         settle(&mut w, 9, first, Settlement::Join(unit(1)));

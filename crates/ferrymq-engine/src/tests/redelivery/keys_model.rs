@@ -15,7 +15,7 @@ use crate::api::State;
 use crate::entry::Entry;
 use crate::queues::{QueueState, Style};
 use crate::tests::random::Chance;
-use crate::{ClientRequest, Many, RequestId, Settlement};
+use crate::{Many, RequestId, Settlement, request};
 
 const SEEDS: u64 = 30;
 const STEPS: u64 = 200;
@@ -211,9 +211,9 @@ impl Run {
     fn connect(&mut self) {
         let (id, style) = (self.new_unit(), STYLES[self.index_below(STYLES.len())]);
         let begin = match style {
-            Style::Pulls | Style::Prefetches => Request::Begin { id },
+            Style::Pulls | Style::Prefetches => Request::from(request::Begin { id }),
             Style::JmsTransacted | Style::JmsAcknowledged => {
-                Request::Client(ClientRequest::BeginJmsPrefetch {
+                Request::from(request::BeginJmsPrefetch {
                     id,
                     is_transacted: style == Style::JmsTransacted,
                     shares_keys_with: None,
@@ -253,7 +253,7 @@ impl Run {
             ..get("A")
         };
         if c.asking.is_none() {
-            c.asking = Some(self.w.ask(c.connection, Request::Get(get)));
+            c.asking = Some(self.w.ask(c.connection, get));
         }
     }
 
@@ -280,7 +280,7 @@ impl Run {
                 }
                 Settlement::Commit(None)
             };
-            let settle = Request::Settle {
+            let settle = request::Settle {
                 of: c.unit,
                 messages: vec![message],
                 settlement,
@@ -352,7 +352,7 @@ impl Run {
         self.w.pass(3600 * SECOND);
         self.rest();
         self.w.reads = true;
-        while self.w.answer(C2, Request::Get(get("A"))).1.is_ok() {}
+        while self.w.answer(C2, get("A")).1.is_ok() {}
         assert_eq!(
             (self.w.depth("A"), self.queue().has_keys()),
             (0, false),

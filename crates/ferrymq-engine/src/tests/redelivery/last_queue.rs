@@ -6,11 +6,11 @@ use super::leaving::reject;
 use super::moves::{page, request};
 use super::service::{rule, wait};
 use super::*;
-use crate::MoveTo;
 use crate::tests::handles::NOTHING;
+use crate::{MoveTo, request};
 
 pub(super) fn open_to_browse(w: &mut World, name: &str) -> Result<(), ReasonCode> {
-    let open = Request::Open {
+    let open = request::Open {
         name: ObjectName::local(queue_name(name)),
         options: OpenOptions {
             browse: true,
@@ -83,7 +83,7 @@ fn a_consumer_can_start_before_the_first_dead_letter() {
         wait_until: w.until(60 * SECOND),
         ..get("DLQ.A")
     };
-    let waiting = w.ask(C2, Request::Get(waiting));
+    let waiting = w.ask(C2, waiting);
     w.put(put("A", "x"));
     fail_once(&mut w, "A", 1);
     assert_eq!(&w.got(waiting).unwrap().1.message.body[..], b"x");

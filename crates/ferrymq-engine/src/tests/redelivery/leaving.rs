@@ -8,7 +8,7 @@ use super::*;
 use crate::limits::{
     EXPIRED_AT_ONCE, EXPIRY_PAUSE, HELD_REPORTED_MAX, POISON_RETRY_INTERVAL, SELECTION_ROWS_MAX,
 };
-use crate::{BackOutCause, Limits};
+use crate::{BackOutCause, Limits, request};
 
 const EXCEPTION: u32 = 0x0100_0000;
 const EXCEPTION_WITH_DATA: u32 = 0x0300_0000;
@@ -142,7 +142,7 @@ pub(super) fn reject(w: &mut World, queue: &str, number: u8, cause: &str) {
         released: false,
     }));
     let id = unit(number);
-    w.done(C1, Request::BackOut { id, cause });
+    w.done(C1, request::BackOut { id, cause });
 }
 
 /// Rows 7 and 8: nobody is given what was rejected, whatever happens before it has left.
@@ -179,7 +179,7 @@ fn what_was_rejected_is_not_delivered_after_a_crash() {
         released: false,
     }));
     let id = unit(1);
-    w.done(C1, Request::BackOut { id, cause });
+    w.done(C1, request::BackOut { id, cause });
     assert_eq!(w.depth("DLQ"), 0);
     w.reads = true;
     w.crash();
@@ -202,7 +202,7 @@ fn row_7_what_no_queue_takes_is_accounted_for_and_keeps_its_cause() {
         ..BackOutCause::backed_out()
     }));
     let id = unit(1);
-    w.done(C1, Request::BackOut { id, cause });
+    w.done(C1, request::BackOut { id, cause });
     for _ in 0..2 {
         w.pass(POISON_RETRY_INTERVAL);
         let entries: Vec<_> = w.rows.account.values().collect();

@@ -1,6 +1,7 @@
 //! Messages that are on their way: rows 1 to 4 and 13 of the state table.
 
 use super::*;
+use crate::request;
 
 fn three(change: impl FnOnce(&mut RedeliveryPolicy)) -> World {
     let mut w = world("A", change);
@@ -16,7 +17,13 @@ fn rows_1_2_3_what_is_got_and_committed_is_gone() {
     w.begin(C1, unit(1));
     assert_eq!(&w.get_in("A", unit(1)).1.message.body[..], b"1");
     assert_eq!(w.browse_texts("A"), ["2", "3"], "nobody else has it");
-    w.done(C1, Request::Commit { id: unit(1) });
+    w.done(
+        C1,
+        request::Commit {
+            id: unit(1),
+            failures: None,
+        },
+    );
     w.crash();
     assert_eq!(w.browse_texts("A"), ["2", "3"]);
     assert!(w.rows.account.is_empty(), "nothing happened to it");
@@ -49,7 +56,13 @@ fn row_13_what_somebody_has_does_not_expire() {
         w.pass(60 * SECOND);
         assert_eq!(w.depth("A"), 1);
         if commits {
-            w.done(C1, Request::Commit { id: unit(1) });
+            w.done(
+                C1,
+                request::Commit {
+                    id: unit(1),
+                    failures: None,
+                },
+            );
             assert_eq!(w.depth("A"), 0);
             assert!(w.rows.account.is_empty());
         } else {

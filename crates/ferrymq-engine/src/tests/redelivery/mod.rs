@@ -45,6 +45,7 @@ use ferrymq_types::{
 use super::harness::{C1, C2, World, get, put, put_np, queue_name, unit};
 use crate::{
     CloseOption, Closing, ConnectionId, Event, Get, Input, ObjectName, OpenOptions, Reply, Request,
+    request,
 };
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -82,12 +83,12 @@ fn deliveries(w: &mut World, queue: &str) -> u32 {
     loop {
         let unit = unit(u8::try_from(delivered % 200 + 1).unwrap());
         let connection = ConnectionId(500 + u64::from(delivered));
-        w.done(connection, Request::Begin { id: unit });
+        w.done(connection, request::Begin { id: unit });
         let get = Get {
             syncpoint: Some(unit),
             ..get(queue)
         };
-        match w.answer(connection, Request::Get(get)).1 {
+        match w.answer(connection, get).1 {
             Ok(Reply::Got(got)) => assert_eq!(got.backout_count, delivered),
             Ok(other) => panic!("{other:?}"),
             Err(failure) => {
@@ -199,7 +200,7 @@ fn a_wait_is_ended_by_the_message_that_is_due() {
         wait_until: w.until(60 * SECOND),
         ..get("A")
     };
-    let id = w.ask(C2, Request::Get(waiting));
+    let id = w.ask(C2, waiting);
     assert!(w.got(id).is_none());
     w.pass(SECOND);
     assert_eq!(w.got(id).unwrap().1.backout_count, 1);
@@ -267,10 +268,7 @@ fn row_6_the_dead_letter_queue_is_made_by_the_message_that_needs_it() {
     let mut w = dying_after(">", 2);
     let (_, done) = w.put(put("A", "first"));
     w.put(put("A", "second"));
-    assert_eq!(
-        w.refusal(C1, Request::Get(get("DLQ.A"))),
-        ReasonCode::UNKNOWN_OBJECT_NAME
-    );
+    assert_eq!(w.refusal(C1, get("DLQ.A")), ReasonCode::UNKNOWN_OBJECT_NAME);
     fail_once(&mut w, "A", 1);
     fail_once(&mut w, "A", 2);
     let last = w.rows.position;
@@ -283,7 +281,7 @@ fn row_6_the_dead_letter_queue_is_made_by_the_message_that_needs_it() {
         2,
         "the count goes with it"
     );
-    let Ok(Reply::DynamicQueues(queues)) = w.answer(C1, Request::DynamicQueues).1 else {
+    let Ok(Reply::DynamicQueues(queues)) = w.answer(C1, request::DynamicQueues).1 else {
         panic!("no queues");
     };
     let made = &queues[&queue_name("DLQ.A")];
@@ -306,10 +304,7 @@ fn row_6_the_dead_letter_queue_is_made_by_the_message_that_needs_it() {
     w.reads = false;
     w.crash_at(ferrymq_types::Position::new(last.get() - 1));
     assert_eq!(w.depth("A"), 2);
-    assert_eq!(
-        w.refusal(C1, Request::Get(get("DLQ.A"))),
-        ReasonCode::UNKNOWN_OBJECT_NAME
-    );
+    assert_eq!(w.refusal(C1, get("DLQ.A")), ReasonCode::UNKNOWN_OBJECT_NAME);
 }
 
 #[test]
@@ -390,12 +385,12 @@ fn the_record_says_what_happened_and_to_whom() {
         connection,
         application: "billing".to_owned(),
     });
-    w.done(connection, Request::Begin { id: unit(2) });
+    w.done(connection, request::Begin { id: unit(2) });
     let second = Get {
         syncpoint: Some(unit(2)),
         ..get("A")
     };
-    w.answer(connection, Request::Get(second)).1.unwrap();
+    w.answer(connection, second).1.unwrap();
     w.pass(SECOND);
     w.disconnect(connection);
     w.crash();
@@ -481,7 +476,7 @@ fn a_dead_letter_queue_is_deleted_by_nobody_while_policies_name_it() {
     w.put(put("A", "x"));
     fail_once(&mut w, "A", 1);
     for option in [CloseOption::Delete, CloseOption::DeletePurge] {
-        let open = Request::Open {
+        let open = request::Open {
             name: ObjectName::local(queue_name("DLQ.A")),
             options: OpenOptions {
                 browse: true,
@@ -495,13 +490,13 @@ fn a_dead_letter_queue_is_deleted_by_nobody_while_policies_name_it() {
             panic!("it is there");
         };
         let handle = opened.handle;
-        let close = Request::Close { handle, option };
+        let close = request::Close { handle, option };
         let refused = w.refusal(C1, close);
         assert_eq!(refused, ReasonCode::OPTION_NOT_VALID_FOR_TYPE);
         let option = CloseOption::None;
-        w.done(C1, Request::Close { handle, option });
+        w.done(C1, request::Close { handle, option });
     }
-    let delete = || Request::CloseQueue {
+    let delete = || request::CloseQueue {
         queue: queue_name("DLQ.A"),
         closing: Closing::Deletion { purge: true },
         who: "operator".to_owned(),
@@ -532,7 +527,7 @@ fn strict_order_lets_nothing_pass_and_goes_on_in_order() {
     let ids: Vec<_> = (0..3)
         .map(|_| {
             let get = wait(&w);
-            w.ask(C2, Request::Get(get))
+            w.ask(C2, get)
         })
         .collect();
     w.pass(SECOND);
@@ -546,7 +541,7 @@ fn strict_order_lets_nothing_pass_and_goes_on_in_order() {
     fail_once(&mut w, "A", 2);
     w.put(put("A", "5"));
     let get = wait(&w);
-    let id = w.ask(C2, Request::Get(get));
+    let id = w.ask(C2, get);
     assert!(w.got(id).is_none());
     policy(&mut w, "A", |p| p.order = Some(DeliveryOrder::Relaxed));
     assert_eq!(&w.got(id).unwrap().1.message.body[..], b"5");
@@ -693,7 +688,7 @@ fn clearing_a_queue_takes_those_that_wait_as_well() {
     let mut w = world("A", |p| p.initial_delay = Some(1000));
     w.put(put("A", "x"));
     fail_once(&mut w, "A", 1);
-    let clear = Request::Clear {
+    let clear = request::Clear {
         queue: queue_name("A"),
         who: "ann".to_owned(),
     };
@@ -715,7 +710,7 @@ fn statistics_say_what_waits_and_what_is_held() {
     let statistics = |w: &mut World| match w
         .answer(
             C1,
-            Request::QueueStatistics {
+            request::QueueStatistics {
                 beginning: String::new(),
             },
         )

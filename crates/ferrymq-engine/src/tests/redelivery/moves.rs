@@ -2,7 +2,9 @@
 
 use super::*;
 use crate::tests::harness::{correlation, definitions};
-use crate::{Edited, Limits, Move, MoveExpiry, MoveFilter, MoveTo, MovedPage, REMOVED_QUEUE};
+use crate::{
+    Edited, Limits, Move, MoveExpiry, MoveFilter, MoveTo, MovedPage, REMOVED_QUEUE, request,
+};
 use ferrymq_types::{BodyId, Properties, Property, PropertyValue, Sequence};
 
 /// Away for good.
@@ -28,8 +30,8 @@ pub(super) fn request(from: &str, to: MoveTo) -> Move {
 }
 
 pub(super) fn page(w: &mut World, request: Move) -> MovedPage {
-    match w.answer(C1, Request::Move(Box::new(request))).1 {
-        Ok(Reply::MovedPage(page)) => page,
+    match w.answer(C1, request::MovePage(Box::new(request), None)).1 {
+        Ok(Reply::MovedPage(page, _)) => page,
         other => panic!("{other:?}"),
     }
 }
@@ -201,7 +203,10 @@ fn what_cannot_go_back_stays_and_says_why() {
     let elsewhere = page(&mut w, request("FIFO", MoveTo::Queue(queue_name("R"))));
     assert_eq!((elsewhere.moved, w.depth("XQ")), (1, 1));
     assert_eq!(
-        w.refusal(C1, Request::Move(Box::new(request("NONE", MoveTo::Origin)))),
+        w.refusal(
+            C1,
+            request::MovePage(Box::new(request("NONE", MoveTo::Origin)), None)
+        ),
         ReasonCode::UNKNOWN_OBJECT_NAME
     );
 }
@@ -214,7 +219,7 @@ fn a_message_that_somebody_has_in_hand_is_left_alone() {
         syncpoint: Some(unit(99)),
         ..get("DLQ.A")
     };
-    w.answer(C2, Request::Get(get)).1.unwrap();
+    w.answer(C2, get).1.unwrap();
     let moved = page(&mut w, request("DLQ.A", MoveTo::Origin));
     assert_eq!((moved.skipped, moved.moved), (1, 2));
 }
@@ -307,7 +312,7 @@ fn regression_messages_that_were_written_aside_move_whole() {
     some.filter.correlation_id = Some(correlation(1));
     // A store gives the rows of what was written aside too: without the data.
     w.reads = false;
-    let id = w.ask(C1, Request::Move(Box::new(some)));
+    let id = w.ask(C1, request::MovePage(Box::new(some), None));
     w.reads = true;
     let (fetch, _, sequences) = w.row_reads.pop_front().unwrap();
     let row = |sequence| {
@@ -316,7 +321,7 @@ fn regression_messages_that_were_written_aside_move_whole() {
     };
     let rows = sequences.into_iter().filter_map(row).collect();
     w.input(Input::RowsRead { fetch, rows });
-    let Some((_, Ok(Reply::MovedPage(moved)))) = w.replies.get(&id).cloned() else {
+    let Some((_, Ok(Reply::MovedPage(moved, _)))) = w.replies.get(&id).cloned() else {
         panic!("no answer");
     };
     assert_eq!((moved.matched, moved.moved), (10, 10));

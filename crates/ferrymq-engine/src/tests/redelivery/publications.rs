@@ -11,7 +11,7 @@ use super::stored_fields::bind_as;
 use super::*;
 use crate::tests::cluster::{Bench, text, word};
 use crate::topics::{PUBLICATIONS, TOPIC_PROPERTY};
-use crate::{Context, Edited, JobControl, Limits, Move, MoveTo, Put};
+use crate::{Context, Edited, JobControl, Limits, Move, MoveTo, Put, request};
 
 const TOPIC: ObjectKind = ObjectKind::Kept(KeptKind::Topic);
 const SUB: ObjectKind = ObjectKind::Kept(KeptKind::Subscription);
@@ -104,7 +104,7 @@ fn dead(w: &World, name: &str, body: &str, retain: bool) -> Put {
 }
 
 fn receive(w: &mut World, message: Put) {
-    w.done_put(C2, Request::Put(Box::new(message)));
+    w.done_put(C2, message);
 }
 
 fn dead_letter(w: &mut World, name: &str, body: &str) {
@@ -271,7 +271,9 @@ fn a_publication_that_cannot_reach_its_subscribers_stays_as_the_preview_says() {
     (0..6).for_each(|_| dead_letter(&mut b.w, PUBLICATIONS, "news"));
     let mut order = job_order("DLQ", None, 1);
     order.canary = vec![1];
-    b.w.answer(C1, Request::PlanJob(Box::new(order))).1.unwrap();
+    b.w.answer(C1, request::PlanJob(Box::new(order), None))
+        .1
+        .unwrap();
     control(&mut b.w, 1, JobControl::Start);
     assert_eq!(
         b.w.rows.jobs[&1].progress.reason,

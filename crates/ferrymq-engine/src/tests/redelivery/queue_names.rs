@@ -1,14 +1,14 @@
 //! Dead-letter queues of queues whose names IBM MQ would refuse.
 
 use ferrymq_objects::{AuthorityChecks, Queue};
-use ferrymq_types::{Change, PROPERTIES_MAX, Properties, Property, PropertyValue};
+use ferrymq_types::{AttributeValue, Change, PROPERTIES_MAX, Properties, Property, PropertyValue};
 
 use super::exact_undo::operate;
 use super::moves::request;
 use super::*;
-use crate::MoveTo;
 use crate::tests::handles::NOTHING;
 use crate::tests::harness::{SAME_HASH, local, remote};
+use crate::{MoveTo, request};
 
 #[test]
 fn an_open_completes_the_adapted_name_that_release_0_2_stored() {
@@ -29,6 +29,11 @@ fn an_open_completes_the_adapted_name_that_release_0_2_stored() {
     for change in w.journal.iter_mut().flat_map(|set| &mut set.changes) {
         if let Change::SetQueue { row, .. } = change {
             row.name = row.name.reduced();
+            for (_, value) in row.definition.iter_mut().flatten() {
+                if value.as_str() == Some(target.as_str()) {
+                    *value = AttributeValue::text(target.mq_name());
+                }
+            }
         }
     }
 
@@ -39,7 +44,7 @@ fn an_open_completes_the_adapted_name_that_release_0_2_stored() {
     ] {
         w.alter(|qmgr| qmgr.attributes.authority_checks = checks);
         w.crash();
-        let open = Request::Open {
+        let open = request::Open {
             name: ObjectName::local(target.clone()),
             options: OpenOptions {
                 browse: true,

@@ -15,7 +15,7 @@ use crate::tests::cluster::Bench;
 use crate::tests::forwarding::deliver;
 use crate::tests::harness::{C1, alias, channel_name, local, put, qmgr_name, queue_name, remote};
 use crate::tests::redistribution::{bench, offer, pass, receive};
-use crate::{MoveTo, Object, ObjectName, OpenOptions, Readiness, Reply, Request};
+use crate::{MoveTo, Object, ObjectName, OpenOptions, Readiness, Reply, request};
 
 const HOUR: Duration = Duration::from_hours(1);
 
@@ -68,7 +68,7 @@ fn send(bench: &mut Bench, trip: Trip) -> Timestamp {
             message.object = Object::Named(ObjectName::local(queue_name(first)));
         }
         Trip::OldHandle => {
-            let open = Request::Open {
+            let open = request::Open {
                 name,
                 options: OpenOptions {
                     output: true,

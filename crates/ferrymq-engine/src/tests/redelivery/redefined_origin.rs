@@ -16,7 +16,7 @@ use super::subscribers::{TOPIC, failed, subscribe};
 use super::*;
 use crate::tests::handles::opened;
 use crate::tests::harness::{alias, channel_name, local, remote};
-use crate::{Context, DeadLetterRequest, MoveTo, Object};
+use crate::{Context, MoveTo, Object, request};
 
 /// What a descriptor holds of the user `payments-service`.
 const CUT_NAME: &str = "payments-ser";
@@ -71,7 +71,7 @@ fn dead_letter(how: Unchecked, reason: ReasonCode, user: &str, now: (Name, Recor
         "IN",
         w.now,
     );
-    w.done_put(C2, Request::Put(Box::new(message)));
+    w.done_put(C2, message);
 
     if how == Unchecked::BeforeConfirmation {
         w.restart_from_release_0_2();
@@ -204,7 +204,7 @@ fn a_retry_checks_the_putter_only_for_a_redefined_name() {
                 putter(w).record_in(&mut d.properties);
                 message.header =
                     DeadLetterHeader::wrap(d, &message.header, full, "OUT", "QM1", "app", w.now);
-                w.done_put(C1, Request::Put(Box::new(message)));
+                w.done_put(C1, message);
                 if is_old {
                     w.restart_from_release_0_2();
                 }
@@ -232,7 +232,7 @@ fn a_report_needs_its_putters_authority_whatever_the_put_time_says() {
         message.descriptor.report = ReportOptions::from_bits(COD);
         message.descriptor.reply_to_queue = "OUT".into();
         putter(w).record_put(&w.qmgr, &mut message.descriptor, w.now);
-        w.done_put(C1, Request::Put(Box::new(message)));
+        w.done_put(C1, message);
         w.get(get("A"));
 
         let depths = [w.depth("OUT"), w.depth("DLQ")];
@@ -264,7 +264,7 @@ fn regression_the_time_in_an_applications_own_header_does_not_spare_its_retry() 
             };
             Putter::new(&w.qmgr, &subscriber).record_as_subscriber(d);
         }
-        w.done_put(C1, Request::Put(Box::new(message)));
+        w.done_put(C1, message);
         define_out(w, w.now.saturating_add(SECOND), granted);
         let retried = operate(w, request("DLQ", MoveTo::Origin), 1, None);
         assert_eq!(retried == 1, granted == "OUT");
@@ -291,7 +291,7 @@ fn regression_a_handle_follows_its_alias_to_another_queue_only_with_authority() 
                     .insert(queue_name("VIA"), Queue::Alias(replaced)),
             )
         });
-        let result = w.answer(C1, Request::Put(Box::new(message))).1;
+        let result = w.answer(C1, message).1;
         let expected = (is_replaced && granted == "OTHER").then_some(ReasonCode::NOT_AUTHORIZED);
         assert_eq!(result.err().map(|it| it.reason), expected);
     }
@@ -305,7 +305,7 @@ fn regression_the_user_of_a_deleted_channel_is_still_checked() {
     let (descriptor, reason) = (&mut message.descriptor, ReasonCode::Q_FULL);
     message.header =
         DeadLetterHeader::wrap(descriptor, &message.header, reason, "A", "QM1", "IN", w.now);
-    w.done_put(C2, Request::Put(Box::new(message)));
+    w.done_put(C2, message);
     w.alter(|qmgr| drop(qmgr.channels.remove(&channel_name("IN"))));
     assert_eq!(operate(w, request("DLQ", MoveTo::Origin), 1, None), 0);
 
@@ -328,7 +328,7 @@ fn a_retry_follows_a_subscription_to_its_new_closed_queue() {
     record.current.as_mut().unwrap().reason = ReasonCode::UNKNOWN_OBJECT_NAME;
 
     let w = &mut World::new();
-    let import = DeadLetterRequest::ImportScheduled {
+    let import = request::Import {
         queue: queue_name("DLQ"),
         messages: vec![(message, None)],
         who: "operator".into(),

@@ -12,7 +12,7 @@ use super::redefined_origin::{define_out, grant, putter};
 use super::stored_fields::guarded;
 use super::*;
 use crate::tests::harness::{local, qmgr_name, remote};
-use crate::{ClientRequest, Context, MoveTo, Object, Put};
+use crate::{Context, MoveTo, Object, Put, request};
 
 /// A put to `A` that requests a delivery report.
 fn asking(w: &World, (queue, queue_manager): (&str, &str)) -> Put {
@@ -183,10 +183,7 @@ fn regression_a_returning_report_passes_through_another_member_unless_its_name_i
                 .authorities
                 .insert(profile, [(payments(), [Authority::Put].into())].into());
         }
-        w.done(
-            C1,
-            Request::Client(ClientRequest::SetMembers(vec![member.into()])),
-        );
+        w.done(C1, request::SetMembers(vec![member.into()]));
         let mut message = asking(w, ("REPLY", "FAR"));
         message.object = Object::Named(ObjectName::local(queue_name("U")));
         let d = &mut message.descriptor;
@@ -225,11 +222,11 @@ fn regression_a_report_enters_a_later_temporary_queue_only_of_its_putter_or_with
         putter(w).record_put(&w.qmgr, &mut message.descriptor, w.now);
         w.put(message);
         w.pass(SECOND);
-        let run_as = ClientRequest::RunAs {
+        let run_as = request::RunAs {
             user: creator.to_owned(),
             administrator: false,
         };
-        w.done(C2, Request::Client(run_as));
+        w.done(C2, run_as);
         crate::tests::dynamic::made(w, C2, "TEMP", "OUT");
         w.get(get("A"));
         let expected = [is_open, !is_open].map(u64::from);

@@ -42,17 +42,14 @@ fn readers_wait_for_the_new_order() {
     let mut w = unchecked(World::without_cache());
     put_numbers(&mut w, "FIFO", 0..700);
     set_order(&mut w, "FIFO", DeliverySequence::Priority);
-    let browse = w.ask(
-        C2,
-        Request::Browse(Browse::of(BrowseStep::First(queue_name("FIFO")))),
-    );
+    let browse = w.ask(C2, Browse::of(BrowseStep::First(queue_name("FIFO"))));
     let selector = Some(Selector::parse("JMSPriority < 2").unwrap().into());
     let selecting = w.ask(
         C2,
-        Request::Get(Get {
+        Get {
             selector,
             ..get("FIFO")
-        }),
+        },
     );
     assert!(!w.replies.contains_key(&browse) && !w.replies.contains_key(&selecting));
     settle(&mut w);
@@ -61,7 +58,7 @@ fn readers_wait_for_the_new_order() {
 
     set_order(&mut w, "FIFO", DeliverySequence::Fifo);
     // More than a page of readers.
-    let gets = Vec::from_iter((0..699).map(|_| w.ask(C2, Request::Get(get("FIFO")))));
+    let gets = Vec::from_iter((0..699).map(|_| w.ask(C2, get("FIFO"))));
     settle(&mut w);
     for (id, n) in gets.into_iter().zip([0].into_iter().chain(2..)) {
         assert_eq!(w.got(id).unwrap().1.message.body, n.to_string());

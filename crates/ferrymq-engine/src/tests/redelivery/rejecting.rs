@@ -1,7 +1,7 @@
 //! Applications that say why they back out.
 
 use super::*;
-use crate::{BackOutCause, Settlement};
+use crate::{BackOutCause, Settlement, request};
 
 fn because(text: &str, rejected: bool) -> Option<Box<BackOutCause>> {
     Some(Box::new(BackOutCause {
@@ -22,7 +22,7 @@ fn row_8_a_message_that_is_rejected_leaves_at_once() {
         w.put(put("A", "bad"));
         w.begin(C1, unit(1));
         w.get_in("A", unit(1));
-        let back = Request::BackOut {
+        let back = request::BackOut {
             id: unit(1),
             cause: because("order 17 has no customer", true),
         };
@@ -43,7 +43,7 @@ fn the_cause_of_the_last_failure_is_recorded() {
     for (number, cause) in [(1, "first"), (2, "second")] {
         w.begin(C1, unit(number));
         w.get_in("A", unit(number));
-        let back = Request::BackOut {
+        let back = request::BackOut {
             id: unit(number),
             cause: because(cause, false),
         };
@@ -62,7 +62,7 @@ fn one_of_many_that_a_consumer_holds_is_rejected_and_the_others_stay_with_it() {
     }
     w.begin(C1, unit(1));
     let got: Vec<_> = (0..3).map(|_| w.get_in("A", unit(1)).1.sequence).collect();
-    let settle = Request::Settle {
+    let settle = request::Settle {
         of: unit(1),
         messages: vec![got[1]],
         settlement: Settlement::BackOut(None),
@@ -105,7 +105,7 @@ fn what_the_application_was_not_shown_returns_as_it_was() {
             .gets
             .keys()
             .next();
-        let settle = Request::Settle {
+        let settle = request::Settle {
             of: unit(1),
             messages: first.into_iter().collect(),
             settlement: Settlement::Commit(None),
@@ -152,18 +152,18 @@ fn row_9_a_release_is_no_failure_a_thousand_times() {
         let mut id = [9; 16];
         id[..8].copy_from_slice(&n.to_be_bytes());
         let id = ferrymq_types::UnitOfWorkId::new(id);
-        w.done(connection, Request::Begin { id });
+        w.done(connection, request::Begin { id });
         let get = Get {
             syncpoint: Some(id),
             ..get("A")
         };
-        let (_, got) = w.answer(connection, Request::Get(get));
+        let (_, got) = w.answer(connection, get);
         assert!(
             matches!(got, Ok(Reply::Got(got)) if got.backout_count == 0),
             "{n}"
         );
         let cause = Some(Box::new(release.clone()));
-        w.done(connection, Request::BackOut { id, cause });
+        w.done(connection, request::BackOut { id, cause });
     }
     // Nobody takes it: it is held.
     assert!(w.is_empty("A"));

@@ -5,9 +5,7 @@ use ferrymq_types::{Position, Sequence};
 use super::exact_undo::{control, job_order};
 use super::moves::{GONE, page, request};
 use super::*;
-use crate::{
-    DeadLetterReply, DeadLetterRequest, JobControl, Move, MoveTo, Operation, REMOVED_QUEUE,
-};
+use crate::{JobControl, Logged, Move, MoveTo, Operation, REMOVED_QUEUE, request};
 
 const ID: u64 = 7;
 const OLD: ConnectionId = ConnectionId(31);
@@ -22,20 +20,17 @@ struct Resumed {
 }
 
 fn resume(w: &mut World, connection: ConnectionId, after: Option<u64>) -> Resumed {
-    let request = DeadLetterRequest::Resume {
+    let request = request::ResumeOperation {
         operation: ID,
         after,
     };
-    let (position, reply) = w.answer(connection, Request::DeadLetters(Box::new(request)));
-    let Ok(Reply::DeadLetters(reply)) = reply else {
-        panic!("{reply:?}");
-    };
-    let DeadLetterReply::Logged {
+    let (position, reply) = w.answer(connection, request);
+    let Ok(Reply::Logged(Logged {
         targets,
         has_moved,
         last_entry,
         last_message,
-    } = *reply
+    })) = reply
     else {
         panic!("{reply:?}");
     };
@@ -56,8 +51,8 @@ fn two(to: MoveTo) -> Request {
         moved_max: 2,
         ..request("A", to)
     };
-    let request = DeadLetterRequest::Page(Box::new(page), Box::new(operation));
-    Request::DeadLetters(Box::new(request))
+    let request = request::MovePage(Box::new(page), Some(Box::new(operation)));
+    request.into()
 }
 
 #[test]
@@ -78,10 +73,7 @@ fn regression_every_kind_of_lost_page_counts_against_the_limit() {
             }
             let start = resume(&mut w, OLD, None).last_entry;
             let (position, reply) = w.answer(OLD, two(to.clone()));
-            let Ok(Reply::DeadLetters(reply)) = reply else {
-                panic!("{reply:?}");
-            };
-            let DeadLetterReply::Page(_, operation) = *reply else {
+            let Ok(Reply::MovedPage(_, operation)) = reply else {
                 panic!("no page");
             };
             w.crash_at(position);
@@ -124,8 +116,8 @@ fn regression_the_last_position_excludes_what_arrives_after_a_restart() {
                 dry_run: true,
                 ..request("A", GONE)
             };
-            match w.answer(C1, Request::Move(Box::new(preview))) {
-                (position, Ok(Reply::MovedPage(page))) => (position, page.last),
+            match w.answer(C1, request::MovePage(Box::new(preview), None)) {
+                (position, Ok(Reply::MovedPage(page, _))) => (position, page.last),
                 other => panic!("{other:?}"),
             }
         } else {
@@ -159,7 +151,7 @@ fn regression_a_confirmed_preview_takes_only_the_messages_that_it_counted() {
             syncpoint: Some(unit(1)),
             ..get("A")
         };
-        w.answer(C2, Request::Get(locking)).1.unwrap();
+        w.answer(C2, locking).1.unwrap();
         let away = request("A", MoveTo::Queue(queue_name("FIFO")));
         let dry_run = Move {
             dry_run: true,
@@ -172,10 +164,8 @@ fn regression_a_confirmed_preview_takes_only_the_messages_that_it_counted() {
 
         if is_job {
             let order = Box::new(job_order("A", Some("FIFO"), 1));
-            let plan = DeadLetterRequest::PlanJob(order, preview.last);
-            w.answer(C1, Request::DeadLetters(Box::new(plan)))
-                .1
-                .unwrap();
+            let plan = request::PlanJob(order, Some(preview.last));
+            w.answer(C1, plan).1.unwrap();
             control(&mut w, 1, JobControl::Start);
         } else {
             let last = Some(preview.last);

@@ -11,7 +11,7 @@ use super::*;
 use crate::tests::cluster::Bench;
 use crate::tests::harness::{channel_name, local, named, qmgr_name, remote};
 use crate::tests::sender::{MCA, open, take};
-use crate::{DeadLetterRequest, Edited, MoveTo, Put};
+use crate::{Edited, MoveTo, Put, request};
 
 /// `R` leads to a partner's QM2 over `XQ`. The transmission queue `QM2` leads to our own.
 fn two_routes() -> World {
@@ -27,7 +27,7 @@ fn two_routes() -> World {
 fn refuse(w: &mut World, message: Put) {
     w.put(message);
     open(w, MCA);
-    let dead_letter = Request::SenderDeadLetter {
+    let dead_letter = request::SenderDeadLetter {
         channel: channel_name("QM1.TO.QM2"),
         sequence: take(w, 1)[0].sequence,
         reason: ReasonCode::PUT_INHIBITED,
@@ -72,7 +72,7 @@ fn refusal_of_retry(w: &mut World) -> ReasonCode {
 
 fn export_to(from: &mut World, to: &mut World) {
     let message = Message::clone(&from.browse("DLQ")[0].message);
-    let import = DeadLetterRequest::ImportScheduled {
+    let import = request::Import {
         queue: queue_name("DLQ"),
         messages: vec![(message, None)],
         who: "ann".into(),

@@ -7,7 +7,7 @@ use ferrymq_types::{Change, Timestamp};
 
 use super::moves::{dead, page, request};
 use super::*;
-use crate::{BackOutCause, MoveTo, Put, REMOVED_QUEUE};
+use crate::{BackOutCause, MoveTo, Put, REMOVED_QUEUE, request};
 
 fn with_header(w: &World, queue: &str) -> Put {
     let mut message = put(queue, "hello");
@@ -38,7 +38,7 @@ fn the_last_cause_survives_a_restart_and_the_expiry_of_the_message() {
         text: "db down".into(),
         ..BackOutCause::backed_out()
     }));
-    w.done(C1, Request::BackOut { id: unit(1), cause });
+    w.done(C1, request::BackOut { id: unit(1), cause });
     w.crash();
     w.pass(3 * SECOND);
     let death = record(&mut w, "DLQ").current.unwrap();
@@ -65,7 +65,7 @@ fn regression_an_applications_cause_is_kept_even_if_the_engine_uses_the_same_wor
                 text: text.into(),
                 ..BackOutCause::backed_out()
             }));
-            w.done(C1, Request::BackOut { id, cause });
+            w.done(C1, request::BackOut { id, cause });
             w.pass(60 * SECOND);
         }
         fail_once(&mut w, "A", 3);
@@ -144,7 +144,7 @@ fn a_fault_stored_by_an_earlier_release_lasts_only_if_it_was_in_force() {
         w.crash();
         w.alter_local("A", |q| q.base.altered = Timestamp::from_millis(2));
         w.crash();
-        assert_eq!(w.answer(C1, Request::Get(get("A"))).1.is_err(), is_faulted);
+        assert_eq!(w.answer(C1, get("A")).1.is_err(), is_faulted);
     }
 }
 

@@ -6,7 +6,7 @@ use ferrymq_types::{MessageRow, ObjectName, Sequence, Timestamp};
 
 use super::moves::{page, request};
 use super::*;
-use crate::{MoveTo, REMOVED_QUEUE};
+use crate::{MoveTo, REMOVED_QUEUE, request};
 
 const DELAY: Duration = Duration::from_secs(1_800);
 
@@ -211,8 +211,8 @@ fn row_25_poison_stops_its_queue_until_an_operator_saw_to_it() {
     assert_eq!(w.get_refused(get("A")).1, ReasonCode::GET_INHIBITED);
     let raised = |w: &mut World| Vec::from_iter(alerts::raised(w).iter().map(|(_, a)| a.word()));
     assert_eq!(raised(&mut w), ["faulted"]);
-    let release = crate::DeadLetterRequest::ReleaseFault(queue_name("A"));
-    w.ask(C1, Request::DeadLetters(Box::new(release)));
+    let release = request::ReleaseFault(queue_name("A"));
+    w.ask(C1, release);
     assert_eq!(raised(&mut w), ["held"]);
     assert_eq!(w.get_text("A"), "good");
     assert!(w.is_empty("A"));
@@ -266,7 +266,7 @@ fn row_19_20_21_a_rule_removes_forwards_holds_or_ignores() {
         let Reply::Queues(queues) = w
             .answer(
                 C1,
-                Request::QueueStatistics {
+                request::QueueStatistics {
                     beginning: String::new(),
                 },
             )
@@ -415,7 +415,7 @@ fn what_somebody_has_in_hand_waits() {
         syncpoint: Some(unit(9)),
         ..get("DLQ.A")
     };
-    assert!(w.answer(C2, Request::Get(got)).1.is_ok());
+    assert!(w.answer(C2, got).1.is_ok());
     wait(&mut w, DELAY);
     assert_eq!((w.depth("A"), w.depth("DLQ.A")), (0, 1));
     w.back_out(C2, unit(9));

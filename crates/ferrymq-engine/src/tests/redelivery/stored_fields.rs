@@ -8,7 +8,7 @@ use super::moves::request;
 use super::*;
 use crate::tests::cluster::Bench;
 use crate::tests::harness::{channel_name, qmgr_name};
-use crate::{ClientRequest, DeadLetterRequest, MoveTo, REMOVED_QUEUE, SenderClaim};
+use crate::{MoveTo, REMOVED_QUEUE, SenderClaim, request};
 
 /// The receiver `IN` and no authority records: only an administrator may put.
 pub(super) fn guarded() -> World {
@@ -24,12 +24,12 @@ pub(super) fn guarded() -> World {
 
 /// Makes `C2` the receiver `IN`, running as `user`.
 pub(super) fn bind_as(w: &mut World, user: &str) {
-    let run_as = ClientRequest::RunAs {
+    let run_as = request::RunAs {
         user: user.to_owned(),
         administrator: false,
     };
-    w.done(C2, Request::Client(run_as));
-    let bind = Request::OpenReceiver {
+    w.done(C2, run_as);
+    let bind = request::OpenReceiver {
         channel: channel_name("IN"),
         sender: QueueManagerId::new([9; 16]),
         sender_name: qmgr_name("QM0"),
@@ -47,7 +47,7 @@ fn refused(user: &str) -> World {
     let (descriptor, reason) = (&mut message.descriptor, ReasonCode::NOT_AUTHORIZED);
     message.header =
         DeadLetterHeader::wrap(descriptor, &message.header, reason, "A", "QM1", "IN", w.now);
-    w.done_put(C2, Request::Put(Box::new(message)));
+    w.done_put(C2, message);
     w
 }
 
@@ -75,7 +75,7 @@ fn only_a_report_that_was_allowed_to_return_to_the_sender_is_marked() {
                     "IN",
                     w.now,
                 );
-                w.done_put(C2, Request::Put(Box::new(message)));
+                w.done_put(C2, message);
                 let is_exempt =
                     (kind, at, reason) == (MessageType::REPORT, "QM0", ReasonCode::Q_FULL);
                 assert_eq!(
@@ -124,7 +124,7 @@ fn an_import_keeps_the_refusal_and_a_retry_then_reads_no_text() {
     let death = failure.current.as_mut().unwrap();
     (death.by, death.last_consumer) = Default::default();
     let w = &mut guarded();
-    let import = DeadLetterRequest::ImportScheduled {
+    let import = request::Import {
         queue: queue_name("DLQ"),
         messages: vec![(message, None)],
         who: "operator".into(),

@@ -32,7 +32,7 @@ fn a_get_by_correlation_id_goes_on_when_what_held_it_up_is_delivered() {
     let mut third = get("A");
     third.matching.correlation_id = Some(correlation(3));
     third.wait_until = w.until(60 * SECOND);
-    let id = w.ask(C2, Request::Get(third));
+    let id = w.ask(C2, third);
     assert!(w.got(id).is_none());
     w.pass(SECOND);
     assert_eq!(&w.got(id).unwrap().1.message.body[..], b"3");
@@ -79,9 +79,7 @@ fn a_selector_passes_nothing_that_waits_and_misses_nothing_behind_it() {
             wait_until: w.until(60 * SECOND),
             ..get("A")
         };
-        let ids: Vec<_> = (0..3)
-            .map(|_| w.ask(C2, Request::Get(any.clone())))
-            .collect();
+        let ids: Vec<_> = (0..3).map(|_| w.ask(C2, any.clone())).collect();
         w.put(put("A", "3"));
         assert!(ids.iter().all(|id| w.got(*id).is_none()), "cache {cache}");
         w.pass(SECOND);

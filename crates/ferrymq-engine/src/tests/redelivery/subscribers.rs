@@ -10,7 +10,7 @@ use super::moves::{page, request};
 use super::service::{rule, wait};
 use super::*;
 use crate::tests::harness::local;
-use crate::{ClientRequest, JmsSubscription, MoveTo, Object, Put, TopicName};
+use crate::{JmsSubscription, MoveTo, Object, Put, TopicName, request};
 
 pub(super) const TOPIC: &str = "prices.eu";
 const OF_TOPIC: &str = "DLQ.TOPIC.prices.eu";
@@ -31,7 +31,7 @@ pub(super) fn subscribe(w: &mut World, string: &str, durable: bool) -> String {
         shared: true,
         ..JmsSubscription::default()
     };
-    let request = Request::Client(ClientRequest::AttachSubscription(Box::new(wanted)));
+    let request = request::AttachSubscription(Box::new(wanted));
     match w.answer(C1, request).1 {
         Ok(Reply::Subscribed(subscribed)) => subscribed.destination,
         other => panic!("{other:?}"),

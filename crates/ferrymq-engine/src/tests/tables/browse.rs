@@ -1,6 +1,7 @@
 //! MQGET with the options that browse.
 
 use super::*;
+use crate::request;
 
 /// MQGET with the options that browse.
 #[test]
@@ -230,7 +231,7 @@ fn mqget_browse_with_wait_by_what_ends_it() {
             "its handle is closed",
             |w, handle| {
                 let option = CloseOption::None;
-                w.done(C1, Request::Close { handle, option });
+                w.done(C1, request::Close { handle, option });
             },
             Failed(2019),
         ),
@@ -252,7 +253,7 @@ fn mqget_browse_with_wait_by_what_ends_it() {
             fail_if_quiescing: true,
             ..Browse::of(BrowseStep::Next(handle))
         };
-        let id = w.ask(C1, Request::Browse(request));
+        let id = w.ask(C1, request);
         assert!(!w.replies.contains_key(&id), "{what}: it waits");
         end(&mut w, handle);
         let found = match w.replies.get(&id) {

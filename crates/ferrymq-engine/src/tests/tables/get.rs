@@ -1,6 +1,7 @@
 //! MQGET.
 
 use super::*;
+use crate::request;
 
 type MakeGet = fn(&mut World) -> Get;
 
@@ -379,7 +380,7 @@ fn mqget_with_wait_by_what_ends_it() {
             "its handle is closed",
             |w, handle| {
                 let option = CloseOption::None;
-                w.done(C1, Request::Close { handle, option });
+                w.done(C1, request::Close { handle, option });
             },
             Failed(2019),
         ),
@@ -399,7 +400,7 @@ fn mqget_with_wait_by_what_ends_it() {
             source: Source::Handle(handle),
             ..waiting_if_not_quiescing(&mut w)
         };
-        let id = w.ask(C1, Request::Get(request));
+        let id = w.ask(C1, request);
         assert!(!w.replies.contains_key(&id), "{what}: it waits");
         end(&mut w, handle);
         let found = match w.replies.get(&id) {
@@ -420,7 +421,7 @@ fn a_failed_get_leaves_the_message_and_a_warning_takes_it() {
     assert_eq!(outcome(&mut w, Request::Get(request)), Failed(2080));
     assert_eq!(w.depth("A"), 1);
     let request = accept_truncated(&mut w);
-    let id = w.ask(C1, Request::Get(request));
+    let id = w.ask(C1, request);
     let (_, got) = w.got(id).expect("a warning has a message");
     assert_eq!(
         got.message.body,

@@ -35,7 +35,7 @@ pub(super) enum Outcome {
 
 pub(super) use Outcome::{Failed, Ok as Done, Waits, Warning};
 
-pub(super) fn outcome(w: &mut World, request: Request) -> Outcome {
+pub(super) fn outcome(w: &mut World, request: impl Into<Request>) -> Outcome {
     let id = w.ask(C1, request);
     let warning = |reason: ReasonCode| match reason {
         ReasonCode::NONE => Done,
@@ -47,7 +47,7 @@ pub(super) fn outcome(w: &mut World, request: Request) -> Outcome {
         Some((_, Ok(Reply::Put(done)))) => warning(done.warning),
         Some((_, Ok(Reply::Got(got)))) => warning(got.warning),
         Some((_, Ok(Reply::TooLong { .. }))) => Failed(2080),
-        Some((_, Ok(Reply::Closed { warning: reason }))) => warning(*reason),
+        Some((_, Ok(Reply::Closed(reason)))) => warning(*reason),
         Some((_, Ok(_))) => Done,
     }
 }
@@ -96,7 +96,7 @@ pub(super) fn full_of_uncommitted(w: &mut World) {
         syncpoint: Some(unit(9)),
         ..put("A", "1")
     };
-    w.done_put(C2, Request::Put(Box::new(inside)));
+    w.done_put(C2, inside);
 }
 
 pub(super) fn short_queue(w: &mut World) {
@@ -153,10 +153,10 @@ pub(super) fn one_locked(w: &mut World) {
     w.begin(C2, unit(9));
     let id = w.ask(
         C2,
-        Request::Get(Get {
+        Get {
             syncpoint: Some(unit(9)),
             ..get("A")
-        }),
+        },
     );
     assert!(w.got(id).is_some());
 }
@@ -167,7 +167,7 @@ pub(super) fn one_uncommitted(w: &mut World) {
         syncpoint: Some(unit(9)),
         ..put("A", "12345")
     };
-    w.done_put(C2, Request::Put(Box::new(inside)));
+    w.done_put(C2, inside);
 }
 
 pub(super) fn one_expired(w: &mut World) {

@@ -2,6 +2,7 @@
 
 use super::super::dynamic::with_models;
 use super::*;
+use crate::request;
 
 /// A put of five bytes, persistent.
 fn five(object: &Object) -> Put {
@@ -366,7 +367,7 @@ fn rule_25_persistent_to_a_temporary_dynamic_queue_is_2048() {
         (None, Done),
     ] {
         let mut w = World::with(with_models(), Limits::default());
-        let request = Request::Open {
+        let request = request::Open {
             selector: None,
             name: ObjectName::local(queue_name("TEMP")),
             options: ALL,

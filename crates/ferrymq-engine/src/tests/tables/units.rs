@@ -1,80 +1,93 @@
 //! MQBEGIN, MQCMIT, MQBACK and MQCLOSE.
 
 use super::*;
+use crate::request;
 
 /// MQBEGIN, MQCMIT, MQBACK. A unit of work has an id here, so that a call that is repeated after a lost answer takes effect once;
 /// an id that is taken is not available (2255), and never IBM MQ's 2128, since a connection may have several units.
 #[test]
 fn mqbegin_mqcmit_and_mqback_by_states() {
     let id = unit(1);
-    let begin = Request::Begin { id };
-    let commit = Request::Commit { id };
-    let back = Request::BackOut { id, cause: None };
+    let begin = request::Begin { id };
+    let commit = request::Commit { id, failures: None };
+    let back = request::BackOut { id, cause: None };
     let table: Vec<(&str, Request, &str, State, Outcome)> = vec![
-        ("MQBEGIN", begin.clone(), "no unit", nothing, Done),
+        ("MQBEGIN", begin.clone().into(), "no unit", nothing, Done),
         (
             "MQBEGIN",
-            begin.clone(),
+            begin.clone().into(),
             "unit open",
             own_unit,
             Failed(2255),
         ),
         (
             "MQBEGIN",
-            begin.clone(),
+            begin.clone().into(),
             "another's unit",
             others_unit,
             Failed(2255),
         ),
         (
             "MQBEGIN",
-            begin,
+            begin.into(),
             "unit committed",
             committed_unit,
             Failed(2255),
         ),
-        ("MQCMIT", commit.clone(), "no unit", nothing, Failed(2255)),
-        ("MQCMIT", commit.clone(), "unit open", own_unit, Done),
         (
             "MQCMIT",
-            commit.clone(),
+            commit.clone().into(),
+            "no unit",
+            nothing,
+            Failed(2255),
+        ),
+        ("MQCMIT", commit.clone().into(), "unit open", own_unit, Done),
+        (
+            "MQCMIT",
+            commit.clone().into(),
             "another's unit",
             others_unit,
             Failed(2255),
         ),
         (
             "MQCMIT",
-            commit.clone(),
+            commit.clone().into(),
             "committed before",
             committed_unit,
             Done,
         ),
         (
             "MQCMIT",
-            commit,
+            commit.into(),
             "backed out before",
             backed_out_unit,
             Failed(2003),
         ),
-        ("MQBACK", back.clone(), "no unit", nothing, Failed(2255)),
-        ("MQBACK", back.clone(), "unit open", own_unit, Done),
         (
             "MQBACK",
-            back.clone(),
+            back.clone().into(),
+            "no unit",
+            nothing,
+            Failed(2255),
+        ),
+        ("MQBACK", back.clone().into(), "unit open", own_unit, Done),
+        (
+            "MQBACK",
+            back.clone().into(),
             "another's unit",
             others_unit,
             Failed(2255),
         ),
         (
             "MQBACK",
-            back.clone(),
+            back.clone().into(),
             "backed out before",
             backed_out_unit,
             Done,
         ),
         (
             "MQBACK",
-            back,
+            back.into(),
             "committed before",
             committed_unit,
             Failed(2255),
@@ -97,7 +110,7 @@ fn mqbegin_mqcmit_and_mqback_by_states() {
 fn mqclose_by_states() {
     let mut w = World::new();
     let handle = opened(&mut w, C1, "A", ALL);
-    let close = |handle, option| Request::Close { handle, option };
+    let close = |handle, option| request::Close { handle, option };
     for (what, request, expected) in [
         (
             "another's handle",

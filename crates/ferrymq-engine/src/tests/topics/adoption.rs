@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::*;
+use crate::request;
 
 #[test]
 fn every_defined_subscription_follows_its_topic_object() {
@@ -104,7 +105,7 @@ fn regression_a_subscription_without_its_topic_keeps_its_emptied_queue() {
     b.world.crash();
     b.world.ask(
         C2,
-        Request::Clear {
+        request::Clear {
             queue: ferrymq_types::QueueName::new(&queue).unwrap(),
             who: "test".into(),
         },

@@ -75,7 +75,7 @@ fn the_topic_says_who_must_have_a_publication() {
                 persistence: Some(persistence),
                 ..publication("a", "x")
             };
-            let answer = b.world.answer(C1, Request::Put(Box::new(put)));
+            let answer = b.world.answer(C1, put);
             let dead = b.texts("DLQ").len();
             let given_up = b
                 .world

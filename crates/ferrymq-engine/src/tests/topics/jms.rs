@@ -7,7 +7,7 @@ use ferrymq_types::Priority;
 
 use super::*;
 use crate::tests::random::Chance;
-use crate::{ClientReply, ClientRequest, Get, JmsSubscription, Source};
+use crate::{Get, JmsSubscription, Source, request};
 
 fn anonymous(string: &str) -> JmsSubscription {
     JmsSubscription {
@@ -26,8 +26,12 @@ fn with_name(name: &str, string: &str, durable: bool, shared: bool) -> JmsSubscr
 }
 
 impl Bench {
-    fn client(&mut self, who: ConnectionId, request: ClientRequest) -> Result<Reply, ReasonCode> {
-        let (_, answer) = self.world.answer(who, Request::Client(request));
+    fn client(
+        &mut self,
+        who: ConnectionId,
+        request: impl Into<Request>,
+    ) -> Result<Reply, ReasonCode> {
+        let (_, answer) = self.world.answer(who, request);
         answer.map_err(|failure| failure.reason)
     }
 
@@ -36,7 +40,7 @@ impl Bench {
         who: ConnectionId,
         wanted: &JmsSubscription,
     ) -> Result<Subscribed, ReasonCode> {
-        let request = ClientRequest::AttachSubscription(Box::new(wanted.clone()));
+        let request = request::AttachSubscription(Box::new(wanted.clone()));
         let Reply::Subscribed(subscribed) = self.client(who, request)? else {
             panic!("not the reply of an attach");
         };
@@ -46,32 +50,32 @@ impl Bench {
     fn leave(&mut self, who: ConnectionId, subscribed: &Subscribed) {
         for handle in [subscribed.queue.as_ref().unwrap().handle, subscribed.handle] {
             let option = CloseOption::None;
-            self.world.done(who, Request::Close { handle, option });
+            self.world.done(who, request::Close { handle, option });
         }
     }
 
     fn find(&mut self, who: ConnectionId, name: &str) -> Result<JmsSubscription, ReasonCode> {
-        let reply = self.client(who, ClientRequest::FindSubscription(name.into()))?;
-        let Reply::Client(ClientReply::Subscription(found)) = reply else {
+        let reply = self.client(who, request::FindSubscription(name.into()))?;
+        let Reply::Subscription(found) = reply else {
             panic!("{reply:?}");
         };
         Ok(*found)
     }
 
     fn unsubscribe(&mut self, who: ConnectionId, name: &str) -> Result<(), ReasonCode> {
-        let request = ClientRequest::Unsubscribe(name.into());
+        let request = request::Unsubscribe(name.into());
         self.client(who, request).map(drop)
     }
 
     fn publish_as(&mut self, who: ConnectionId, client_id: &str, body: &str) {
-        let named = ClientRequest::SetClientId(client_id.into());
+        let named = request::SetClientId(client_id.into());
         self.client(who, named).unwrap();
         self.world.begin(who, unit(body.as_bytes()[0]));
         let put = Put {
             syncpoint: Some(unit(body.as_bytes()[0])),
             ..publication("a", body)
         };
-        self.world.done_put(who, Request::Put(Box::new(put)));
+        self.world.done_put(who, put);
         self.world.commit(who, unit(body.as_bytes()[0]));
     }
 }
@@ -104,8 +108,7 @@ fn a_copy_keeps_the_publishers_fields_and_nothing_retained_is_sent() {
 #[test]
 fn no_local_compares_the_connection_or_if_durable_the_client_id() {
     let mut b = Bench::new();
-    b.client(C1, ClientRequest::SetClientId("me".into()))
-        .unwrap();
+    b.client(C1, request::SetClientId("me".into())).unwrap();
     let [brief, kept] = [anonymous("a"), with_name("me:s", "a", true, false)].map(|wanted| {
         let no_local = true;
         let attached = b.attach(C1, &JmsSubscription { no_local, ..wanted });
@@ -124,7 +127,7 @@ fn no_local_compares_the_connection_or_if_durable_the_client_id() {
 #[test]
 fn only_its_owner_or_an_administrator_reaches_a_named_subscription() {
     let mut b = Bench::new();
-    let run_as = |user: &str, administrator| ClientRequest::RunAs {
+    let run_as = |user: &str, administrator| request::RunAs {
         user: user.into(),
         administrator,
     };
@@ -266,7 +269,7 @@ fn random_attaches_closes_and_crashes_follow_jakarta_messaging() {
                 (7..10, Some(it)) if !it.users.is_empty() && !it.messages.is_empty() => {
                     let (user, subscribed) = it.users.last().unwrap();
                     let source = Source::Handle(subscribed.queue.as_ref().unwrap().handle);
-                    let id = b.world.ask(*user, Request::Get(Get::of(source)));
+                    let id = b.world.ask(*user, Get::of(source));
                     let (_, got) = b.world.got(id).unwrap();
                     assert_eq!(got.message.body, it.messages.remove(0));
                 }

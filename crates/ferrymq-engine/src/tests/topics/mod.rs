@@ -19,7 +19,7 @@ use ferrymq_types::{AttributeValue, QueueManagerId, ReasonCode, Timestamp};
 use super::harness::*;
 use crate::{
     CloseOption, ConnectionId, HandleId, Input, Limits, Object, Put, Reply, Request, Subscribe,
-    Subscribed, SubscriptionStatus, TopicName, TopicStatus,
+    Subscribed, SubscriptionStatus, TopicName, TopicStatus, request,
 };
 
 const TOPIC: ObjectKind = ObjectKind::Kept(KeptKind::Topic);
@@ -108,10 +108,7 @@ impl Bench {
         connection: ConnectionId,
         wanted: Subscribe,
     ) -> Result<Subscribed, ReasonCode> {
-        match self
-            .world
-            .answer(connection, Request::Subscribe(Box::new(wanted)))
-        {
+        match self.world.answer(connection, wanted) {
             (_, Ok(Reply::Subscribed(subscribed))) => Ok(*subscribed),
             (_, Err(failure)) => Err(failure.reason),
             (_, other) => panic!("{other:?}"),
@@ -131,7 +128,7 @@ impl Bench {
     }
 
     fn status(&mut self) -> TopicStatus {
-        match self.world.answer(C2, Request::TopicStatus) {
+        match self.world.answer(C2, request::TopicStatus) {
             (_, Ok(Reply::Topics(status))) => *status,
             (_, other) => panic!("{other:?}"),
         }
@@ -143,7 +140,7 @@ impl Bench {
     }
 
     fn close(&mut self, handle: HandleId, option: CloseOption) {
-        self.world.done(C1, Request::Close { handle, option });
+        self.world.done(C1, request::Close { handle, option });
     }
 
     /// Nothing is left of subscriptions: neither rows nor queues.

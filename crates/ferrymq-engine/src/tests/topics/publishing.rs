@@ -3,7 +3,7 @@
 use ferrymq_types::{Change, CorrelationId, Persistence, PropertyValue};
 
 use super::*;
-use crate::{ObjectName, OpenOptions, PutOptions};
+use crate::{ObjectName, OpenOptions, PutOptions, request};
 
 #[test]
 fn a_copy_says_what_it_is_about_and_whose_it_is() {
@@ -115,7 +115,7 @@ fn an_alias_of_a_topic_publishes() {
         output: true,
         ..OpenOptions::default()
     };
-    let open = Request::Open {
+    let open = request::Open {
         name: ObjectName::local(queue_name("NEWS")),
         options,
         dynamic_name: None,
@@ -243,7 +243,7 @@ fn what_is_no_topic_is_refused() {
         browse: true,
         ..OpenOptions::default()
     };
-    let open = Request::OpenTopic {
+    let open = request::OpenTopic {
         name: topic("a"),
         options,
     };

@@ -5,6 +5,7 @@ use std::time::Duration;
 use ferrymq_types::{Persistence, PropertyValue};
 
 use super::*;
+use crate::request;
 
 #[test]
 fn a_new_subscription_begins_with_what_was_retained() {
@@ -43,7 +44,7 @@ fn a_subscription_that_a_command_defines_is_given_what_was_retained() {
     let mut b = Bench::new();
     b.world.put(retained("a/1", "one"));
     b.define(SUB, "S", &[("TOPICSTR", "a/#"), ("DEST", "Q1")]);
-    let give = |subscription: &str| Request::GiveRetained {
+    let give = |subscription: &str| request::GiveRetained {
         subscription: subscription.to_owned(),
     };
     let (_, given) = b.world.answer(C1, give("S"));
@@ -88,7 +89,7 @@ fn a_subscription_waits_until_what_was_retained_is_read() {
         b.world.put(retained(&format!("a/{n}"), &n.to_string()));
     }
     b.world.reads = false;
-    let id = b.world.ask(C1, Request::Subscribe(Box::new(to("a/#"))));
+    let id = b.world.ask(C1, to("a/#"));
     for _ in 0..3 {
         assert!(!b.world.replies.contains_key(&id));
         b.world.read();
@@ -112,7 +113,7 @@ fn retained_publications_are_asked_for_again() {
     let subscribed = b.subscribe(wanted);
     b.world.put(retained("a", "2"));
     assert!(b.texts(&subscribed.destination).is_empty());
-    let ask = Request::RequestPublications {
+    let ask = request::RequestPublications {
         handle: subscribed.handle,
     };
     let given = b.world.answer(C1, ask.clone()).1;
@@ -121,7 +122,7 @@ fn retained_publications_are_asked_for_again() {
         "{given:?}"
     );
     assert_eq!(b.texts(&subscribed.destination), ["2"]);
-    let clear = |topic: &str| Request::ClearRetained {
+    let clear = |topic: &str| request::ClearRetained {
         topic: topic.into(),
         who: "me".into(),
     };
@@ -154,7 +155,7 @@ fn what_cannot_be_retained_is_published_to_nobody() {
     let mut b = Bench::new();
     b.define(SUB, "S", &[("TOPICSTR", "#"), ("DEST", "Q1")]);
     b.world.put(retained("a", "x"));
-    let alter = Request::AlterQueue {
+    let alter = request::AlterQueue {
         queue: queue_name("SYSTEM.RETAINED.PUB.QUEUE"),
         attributes: attributes(&[("PUT", "DISABLED")]),
     };

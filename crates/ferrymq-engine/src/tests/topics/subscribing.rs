@@ -5,7 +5,7 @@ use std::time::Duration;
 use ferrymq_types::Persistence;
 
 use super::*;
-use crate::Source;
+use crate::{Source, request};
 
 #[test]
 fn a_subscription_that_is_not_durable_ends_with_its_connection() {
@@ -142,7 +142,7 @@ fn a_command_defines_changes_and_ends_a_subscription() {
     // An application can read it.
     let subscribed = b.subscribe(resumed("S"));
     assert_eq!(b.texts(&subscribed.destination), ["1"]);
-    let removed = Request::Close {
+    let removed = request::Close {
         handle: subscribed.handle,
         option: CloseOption::RemoveSubscription,
     };
@@ -161,7 +161,7 @@ fn a_command_defines_changes_and_ends_a_subscription() {
     b.world.crash();
     assert_eq!(b.texts(&first.destination), ["1", "3"]);
     let (queue, who) = (queue_name(&first.destination), "test".to_owned());
-    b.world.answer(C1, Request::Clear { queue, who }).1.unwrap();
+    b.world.answer(C1, request::Clear { queue, who }).1.unwrap();
     b.world.crash();
     b.delete(SUB, "S");
     assert!(b.is_clean());
@@ -243,7 +243,7 @@ fn an_operator_removes_a_subscription_that_nobody_uses() {
     let mut b = Bench::new();
     b.subscribe(durable("s", "a"));
     b.define(SUB, "T", &[("TOPICSTR", "a"), ("DEST", "Q1")]);
-    let delete = |name: &str| Request::DeleteSubscription { name: name.into() };
+    let delete = |name: &str| request::DeleteSubscription { name: name.into() };
     assert_eq!(
         b.world.refusal(C2, delete("s")),
         ReasonCode::SUBSCRIPTION_IN_USE

@@ -288,15 +288,15 @@ impl Bridge {
 
     fn subscription(&self, topic: TopicName, request: &AttachRequest) -> Box<JmsSubscription> {
         let terminus = &request.terminus;
-        let mut wanted = JmsSubscription::default();
-        wanted.name = (terminus.is_durable || terminus.is_shared)
-            .then(|| names::subscription(&self.client_id, request));
-        wanted.topic = topic;
-        wanted.selector = terminus.selector.clone().unwrap_or_default();
-        wanted.durable = terminus.is_durable;
-        wanted.shared = terminus.is_shared;
-        wanted.no_local = terminus.no_local;
-        Box::new(wanted)
+        Box::new(JmsSubscription {
+            name: (terminus.is_durable || terminus.is_shared)
+                .then(|| names::subscription(&self.client_id, request)),
+            topic,
+            selector: terminus.selector.clone().unwrap_or_default(),
+            durable: terminus.is_durable,
+            shared: terminus.is_shared,
+            no_local: terminus.no_local,
+        })
     }
 
     /// What a link asked for is open.

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use ferrymq_engine::{
-    ClientRequest, CloseOption, Failure, Get, HandleId, InputUse, Many, ObjectName, OpenOptions,
-    Reply, Request, RequestId, Settlement, Source,
+    CloseOption, Failure, Get, HandleId, InputUse, Many, ObjectName, OpenOptions, Request,
+    RequestId, Settlement, Source, request,
 };
 use ferrymq_selector::Selector;
 use ferrymq_types::{QueueName, ReasonCode, UnitOfWorkId};
@@ -13,7 +13,7 @@ use super::{Calls, Session};
 use crate::answers::{CallTag, Kind};
 use crate::application::{ConsumeCall, SettleCall, Wait};
 use crate::conversion::Reading;
-use crate::engine_thread::handle::{AnswerTo, Asking, unexpected};
+use crate::engine_thread::handle::{AnswerTo, Asking};
 use crate::ids;
 
 /// Consumers of one session. Beyond: 9004.
@@ -153,15 +153,16 @@ impl Session {
                 let earlier = call
                     .shares_keys_with
                     .and_then(|it| calls.consumers.get(&it));
-                Request::Client(ClientRequest::BeginJmsPrefetch {
+                request::BeginJmsPrefetch {
                     id,
                     is_transacted: call.tells_shown,
                     shares_keys_with: earlier.and_then(|it| it.unit),
-                })
+                }
+                .into()
             } else if fetches {
-                Request::Client(ClientRequest::BeginPrefetch { id })
+                Request::from(request::BeginPrefetch { id })
             } else {
-                Request::Begin { id }
+                Request::from(request::Begin { id })
             };
             self.ask_silently(&mut calls, call_id, Kind::Silent, begin)?;
             if call.tells_shown {
@@ -245,13 +246,13 @@ impl Session {
         let Some(id) = unit else {
             return Ok(());
         };
-        let return_all = Request::Client(ClientRequest::ReturnDeliveries {
+        let return_all = request::ReturnDeliveries {
             of: id,
             messages: None,
             perhaps_shown,
-        });
+        };
         self.ask_silently(&mut calls, call_id, Kind::Silent, return_all)?;
-        let end = Request::BackOut { id, cause: None };
+        let end = request::BackOut { id, cause: None };
         self.ask_silently(&mut calls, call_id, Kind::Silent, end)
     }
 
@@ -259,7 +260,7 @@ impl Session {
         &self,
         call_id: u64,
         kind: Kind,
-        request: Request,
+        request: impl Into<Request>,
     ) -> Result<RequestId, Failure> {
         let connection = &self.caller.connection;
         let id = connection.request_ids(1);
@@ -270,7 +271,7 @@ impl Session {
         };
         let asking = Asking {
             id,
-            request,
+            request: request.into(),
             answer: AnswerTo::Session(self.answers.clone(), tag),
             page: None,
         };
@@ -284,7 +285,7 @@ impl Session {
         calls: &mut Calls,
         call_id: u64,
         kind: Kind,
-        request: Request,
+        request: impl Into<Request>,
     ) -> Result<(), Failure> {
         self.send_one(call_id, kind, request)?;
         calls.under_way = calls.under_way.saturating_add(1);
@@ -374,7 +375,7 @@ impl Session {
             return;
         };
         if let Some(id) = consumer.unit {
-            let back = Request::BackOut { id, cause: None };
+            let back = request::BackOut { id, cause: None };
             // A failure means that the queue manager stops: its units of work are gone with it.
             drop(self.ask_silently(calls, call_id, Kind::Silent, back));
         }
@@ -389,7 +390,7 @@ impl Session {
         input: InputUse,
         selector: Option<Arc<Selector>>,
     ) -> Result<HandleId, Failure> {
-        let open = Request::Open {
+        let open = request::Open {
             selector,
             name: ObjectName::local(queue),
             options: OpenOptions {
@@ -398,16 +399,13 @@ impl Session {
             },
             dynamic_name: None,
         };
-        let _hold = self.caller.pass_gate(&open).await?;
-        match self.caller.connection.ask(open).await? {
-            Reply::Opened(opened) => Ok(opened.handle),
-            _ => Err(unexpected()),
-        }
+        let _hold = self.caller.pass_gate(&open.clone().into()).await?;
+        Ok(self.caller.connection.ask(open).await?.handle)
     }
 
     fn close_silently(&self, calls: &mut Calls, call_id: u64, handle: HandleId) {
         let option = CloseOption::None;
-        let close = Request::Close { handle, option };
+        let close = request::Close { handle, option };
         // A failure means that the queue manager stops: its handles are gone with it.
         drop(self.ask_silently(calls, call_id, Kind::Silent, close));
     }
@@ -432,19 +430,12 @@ impl Session {
         };
         let of = self.unit_of(call.consumer)?;
         let (messages, cause) = (call.deliveries, call.cause);
-        if let Settlement::BackOut(id) = settlement {
-            return Ok(Request::Client(ClientRequest::BackOutDeliveries {
-                of,
-                messages,
-                id,
-                cause,
-            }));
-        }
-        Ok(Request::Settle {
+        Ok(request::Settle {
             of,
             messages,
             settlement,
             cause,
-        })
+        }
+        .into())
     }
 }

@@ -19,7 +19,7 @@ pub(super) struct ExclusiveHandles {
 
 impl ExclusiveHandles {
     pub(super) fn need_met(&mut self, asked: &Asked, need: Need, hold: Option<Hold>) {
-        if let (Request::Open { .. }, Need::ExclusiveInput(key) | Need::Home { key, .. }) =
+        if let (Request::Open(_), Need::ExclusiveInput(key) | Need::Home { key, .. }) =
             (&asked.request, need)
         {
             self.opening.insert(asked.call_id, (key, hold));

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use ferrymq_engine::{ClientRequest, Failure, Object, Request, Settlement};
+use ferrymq_engine::{Failure, Object, Request, Settlement, request};
 use ferrymq_types::UnitOfWorkId;
 use tokio::sync::Notify;
 
@@ -37,7 +37,7 @@ struct Backlog {
 
 impl Backlog {
     fn take_empty_holder(&mut self) -> Option<UnitOfWorkId> {
-        let settles = |it: &Asked| matches!(it.request, Request::Settle { .. });
+        let settles = |it: &Asked| matches!(it.request, Request::Settle(_));
         let holder = self.holder.take_if(|_| !self.calls.iter().any(settles));
         holder.map(|(id, _)| id)
     }
@@ -50,7 +50,7 @@ impl Backlog {
             unit: None,
             lane,
             page: None,
-            request: Request::BackOut { id, cause: None },
+            request: request::BackOut { id, cause: None }.into(),
         }));
     }
 }
@@ -94,10 +94,11 @@ impl Parked {
 const fn acknowledges(request: &Request) -> bool {
     matches!(
         request,
-        Request::Settle {
+        Request::Settle(request::Settle {
             settlement: Settlement::Commit(_),
             ..
-        } | Request::Client(ClientRequest::Commit { .. } | ClientRequest::Prepare { .. })
+        }) | Request::Commit(_)
+            | Request::Prepare(_)
     )
 }
 
@@ -109,7 +110,7 @@ fn must_wait<'a>(call: &Asked, mut earlier: impl Iterator<Item = &'a Asked>) -> 
     };
     match (&call.request, call.unit) {
         (Request::Put(_), _) => true,
-        (Request::Close { handle, .. }, _) => earlier.any(
+        (Request::Close(request::Close { handle, .. }), _) => earlier.any(
             |it| matches!(&it.request, Request::Put(put) if put.object == Object::Handle(*handle)),
         ),
         (request, _) if acknowledges(request) => {
@@ -157,27 +158,29 @@ impl Session {
     /// Moves the messages of a parked acknowledgement from their consumer to the holder. Otherwise they would count against the
     /// consumer's limit, and return to their queue when it leaves. If the move fails, so does the acknowledgement.
     fn hold_acknowledged(&self, parked: &mut Backlog, call: &mut Asked) -> Result<(), Failure> {
-        let Request::Settle { of, messages, .. } = &mut call.request else {
+        let Request::Settle(request::Settle { of, messages, .. }) = &mut call.request else {
             return Ok(());
         };
-        let tell = |request| self.ask_silently(&mut self.calls(), 0, Kind::Silent, request);
+        let tell =
+            |request: Request| self.ask_silently(&mut self.calls(), 0, Kind::Silent, request);
         let held_max = self.caller.unsettled_max() as usize;
         let (id, held) = match parked.holder {
             Some((id, held)) if held + messages.len() <= held_max => (id, held),
             Some(_) | None => {
                 parked.retire_holder(call.lane);
                 let id = ids::random_unit_of_work()?;
-                tell(Request::Client(ClientRequest::BeginPrefetch { id }))?;
+                tell(request::BeginPrefetch { id }.into())?;
                 (id, 0)
             }
         };
         parked.holder = Some((id, held + messages.len()));
-        tell(Request::Settle {
+        let join = request::Settle {
             of: std::mem::replace(of, id),
             messages: messages.clone(),
             settlement: Settlement::Join(id),
             cause: None,
-        })
+        };
+        tell(join.into())
     }
 
     async fn send_parked(&self) -> Result<(), Failure> {
@@ -188,7 +191,7 @@ impl Session {
             self.send(parked.calls.drain(..slice.calls), permit)?;
             // An empty holder must not stay until the idle timeout ends it.
             if let Some(id) = parked.take_empty_holder() {
-                let end = Request::BackOut { id, cause: None };
+                let end = request::BackOut { id, cause: None };
                 self.ask_silently(&mut self.calls(), 0, Kind::Silent, end)?;
             }
             next = Slice::first_of(&parked.calls);

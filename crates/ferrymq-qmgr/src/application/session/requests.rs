@@ -1,7 +1,7 @@
 //! Calls as requests to the engine.
 
 use ferrymq_engine::{
-    BranchId, ClientReply, ClientRequest, CloseOption, Failure, HandleId, Reply, Request,
+    Alteration, BranchId, CloseOption, FailedCalls, Failure, HandleId, Reply, Request, request,
 };
 use ferrymq_objects::{Action, Attributes};
 
@@ -47,18 +47,22 @@ impl Session {
                 if matches!(option, CloseOption::None) {
                     self.calls().outbound.remove(&handle);
                 }
-                (Kind::Done, Request::Close { handle, option })
+                (Kind::Done, request::Close { handle, option }.into())
             }
             Call::Subscribe(call) => (Kind::Done, caller.subscribe(call)?),
             Call::RequestPublications(handle) => {
-                (Kind::Done, Request::RequestPublications { handle })
+                (Kind::Done, request::RequestPublications { handle }.into())
             }
             Call::Inquire(handle, names) => {
-                if handle.is_none() {
-                    caller.may_inquire()?;
-                }
+                let inquire = match handle {
+                    Some(handle) => request::Inquire { handle }.into(),
+                    None => {
+                        caller.may_inquire()?;
+                        request::InquireQueueManager.into()
+                    }
+                };
                 self.calls().inquiries.insert(call_id, names);
-                (Kind::Inquire, Request::Inquire { handle })
+                (Kind::Inquire, inquire)
             }
             Call::Put(call) => {
                 let kind = if call.brief {
@@ -77,57 +81,58 @@ impl Session {
                 let (browse, reading) = caller.browse_request(call)?;
                 (Kind::Browse(reading), Request::Browse(browse))
             }
-            Call::Unlock(handle) => (Kind::Done, Request::Unlock { handle }),
+            Call::Unlock(handle) => (Kind::Done, request::Unlock { handle }.into()),
             Call::Settle(call) => (Kind::Done, self.settle(call)?),
             Call::Return {
                 consumer,
                 deliveries,
                 perhaps_shown,
             } => {
-                let request = ClientRequest::ReturnDeliveries {
+                let request = request::ReturnDeliveries {
                     of: self.unit_of(consumer)?,
                     messages: Some(deliveries),
                     perhaps_shown,
                 };
-                (Kind::Done, Request::Client(request))
+                (Kind::Done, request.into())
             }
             Call::Begin(id) => {
                 let id = id.map_or_else(ids::random_unit_of_work, Ok)?;
                 self.calls().units.begin(id, call_id);
                 let scoped = caller.unit_ids.engine_id(id);
-                (Kind::Begin(id), Request::Begin { id: scoped })
+                (Kind::Begin(id), request::Begin { id: scoped }.into())
             }
             Call::Commit(id) => {
                 let failures = self.calls().units.end(id);
-                let commit = ClientRequest::Commit {
+                let commit = request::Commit {
                     id: caller.unit_ids.engine_id(id),
-                    failures_seen: failures.reported,
-                    failures_outside: failures.outside_engine,
+                    failures: Some(FailedCalls {
+                        seen: failures.reported,
+                        outside: failures.outside_engine,
+                    }),
                 };
-                (Kind::Done, Request::Client(commit))
+                (Kind::Done, commit.into())
             }
             Call::Prepare(id, xid) => {
                 let failures = self.calls().units.end(id);
-                let prepare = ClientRequest::Prepare {
+                let prepare = request::Prepare {
                     id: caller.unit_ids.engine_id(id),
-                    failures_seen: failures.reported,
-                    failures_outside: failures.outside_engine,
+                    failures: FailedCalls {
+                        seen: failures.reported,
+                        outside: failures.outside_engine,
+                    },
                     branch: Box::new(BranchId::new(caller.user(), xid)),
                 };
-                (Kind::Done, Request::Client(prepare))
+                (Kind::Done, prepare.into())
             }
             Call::EndBranch(xid, end) => {
                 let branch = Box::new(BranchId::new(caller.user(), xid));
-                (
-                    Kind::Done,
-                    Request::Client(ClientRequest::EndBranch(branch, end)),
-                )
+                (Kind::Done, request::EndBranch(branch, end).into())
             }
             Call::BackOut(id, cause) => {
                 self.calls().units.end(id);
                 let id = caller.unit_ids.engine_id(id);
-                let back_out = ClientRequest::BackOut { id, cause };
-                (Kind::Done, Request::Client(back_out))
+                let back_out = request::BackOut { id, cause };
+                (Kind::Done, back_out.into())
             }
             Call::Invalid { why, .. } => return Err(why),
             // These are no requests of their own.
@@ -189,11 +194,14 @@ impl Session {
                 }
                 return Ok(reply);
             }
-            Call::RequestPublications(handle) => return caller.request_in_cluster(handle).await,
+            Call::RequestPublications(handle) => {
+                let given = caller.request_in_cluster(handle).await?;
+                return Ok(Reply::PublicationsGiven(given));
+            }
             Call::Close(handle, option) => {
-                let reply = caller.close_with_destination(handle, option).await?;
+                let warning = caller.close_with_destination(handle, option).await?;
                 self.calls().with_destination.remove(&handle);
-                return Ok(reply);
+                return Ok(Reply::Closed(warning));
             }
             Call::AttachSubscription(wanted) => {
                 let subscribed = caller.attach_subscription(*wanted).await?;
@@ -201,7 +209,7 @@ impl Session {
             }
             Call::FindSubscription(name) => {
                 let found = Box::new(caller.find_subscription(&name).await?);
-                return Ok(Reply::Client(ClientReply::Subscription(found)));
+                return Ok(Reply::Subscription(found));
             }
             Call::Unsubscribe(name) => caller.unsubscribe(&name).await?,
             _ => return Err(unexpected()),
@@ -211,14 +219,14 @@ impl Session {
 
     /// `MQSET`: the engine checks it and changes a dynamic queue; a queue that a command defined is altered by one.
     async fn set(&self, handle: HandleId, attributes: Attributes) -> Result<(), Failure> {
-        let (caller, request) = (&self.caller, Request::Set { handle, attributes });
+        let (caller, request) = (&self.caller, request::Set { handle, attributes });
         match caller.connection.ask(request).await? {
-            Reply::Done => Ok(()),
-            Reply::Alter {
+            None => Ok(()),
+            Some(Alteration {
                 kind,
                 name,
                 attributes,
-            } => {
+            }) => {
                 let name = name.to_string();
                 let action = Action::Alter {
                     kind,
@@ -233,7 +241,6 @@ impl Session {
                     object: Some(name),
                 })
             }
-            _ => Err(unexpected()),
         }
     }
 }

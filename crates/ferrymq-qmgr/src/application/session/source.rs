@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 
-use ferrymq_engine::{ClientReply, ClientRequest, Failure, Reply, Request};
+use ferrymq_engine::{Failure, Reply, request};
 use ferrymq_proto::status::CallError;
 use ferrymq_types::{QueueName, ReasonCode};
 use tokio_util::sync::WaitForCancellationFutureOwned;
@@ -98,7 +98,7 @@ impl AnswerSource {
         } else if session.read_to_end.load(Ordering::Acquire) && session.calls().under_way == 0 {
             if session.is_closing.load(Ordering::Acquire) {
                 // A failure means that the queue manager has stopped.
-                drop(session.send_one(0, Kind::Silent, Request::Client(ClientRequest::Closing)));
+                drop(session.send_one(0, Kind::Silent, request::OrderlyClose));
             }
             Poll::Ready(Err(End::Answered))
         } else if has_ended {
@@ -165,14 +165,12 @@ impl Session {
             {
                 return (Some(Answer::Paused(why.reason)), false);
             }
-            (Kind::Consume(_), Ok(Reply::Client(ClientReply::AwaitsSettlement)))
-                if self.fetched_nothing(call_id) =>
-            {
+            (Kind::Consume(_), Ok(Reply::AwaitsSettlement)) if self.fetched_nothing(call_id) => {
                 return (Some(Answer::AwaitsSettlement), false);
             }
             (Kind::Consume(_), _) if !self.consumer_ended(call_id) => return (None, false),
             (Kind::Consume(_), reply) => Answer::Failed(caller.no_message(reply)),
-            (Kind::Browse(reading), Ok(Reply::Client(ClientReply::BrowsePage(page)))) => {
+            (Kind::Browse(reading), Ok(Reply::BrowsePage(page))) => {
                 self.calls().reads.remove(&call_id);
                 let mut all: Vec<_> = page.into_iter().map(as_got).collect();
                 for got in &mut all {
@@ -214,10 +212,10 @@ impl Session {
                 Answer::Opened(opened)
             }
             (_, Ok(Reply::Subscribed(subscribed))) => Answer::Subscribed(subscribed),
-            (_, Ok(Reply::Client(ClientReply::Subscription(found)))) => Answer::Subscription(found),
+            (_, Ok(Reply::Subscription(found))) => Answer::Subscription(found),
             (_, Ok(Reply::PublicationsGiven(count))) => Answer::Publications(count),
-            (_, Ok(Reply::Client(ClientReply::BackedOut(results)))) => Answer::BackedOut(results),
-            (_, Ok(Reply::Closed { warning })) => Answer::Done(warning),
+            (_, Ok(Reply::BackedOut(results))) => Answer::BackedOut(results),
+            (_, Ok(Reply::Closed(warning))) => Answer::Done(warning),
             (_, Ok(Reply::Done)) => Answer::Done(ReasonCode::NONE),
             (_, Ok(_)) => Answer::Failed(caller.error(unexpected())),
         };

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ferrymq_channel::{ChannelState, ReceiverInput, StopMode, StopStatus};
-use ferrymq_engine::{Failure, Request, Resolution};
+use ferrymq_engine::{Failure, Request, Resolution, request};
 use ferrymq_objects::SenderChannel;
 use ferrymq_types::{ChannelName, QueueManagerName, ReasonCode, mqrccf};
 
@@ -171,8 +171,12 @@ impl ChannelInitiator {
         let channel = name.clone();
         let objects = self.handle.objects();
         let request = match objects.channels.get(name) {
-            _ if objects.sender(name).is_some() => Request::ResetSender { channel, number },
-            Some(c) if c.receiving().is_some() => Request::ResetReceiver { channel, number },
+            _ if objects.sender(name).is_some() => {
+                Request::from(request::ResetSender { channel, number })
+            }
+            Some(c) if c.receiving().is_some() => {
+                Request::from(request::ResetReceiver { channel, number })
+            }
             Some(_) => return Err(ChannelCommandError::WrongType(channel)),
             None => return Err(ChannelCommandError::NotFound(channel)),
         };
@@ -193,7 +197,7 @@ impl ChannelInitiator {
         if self.handle.objects().has_channel(name) {
             self.sender_definition(name)?;
         }
-        let request = Request::ResolveSender {
+        let request = request::ResolveSender {
             channel: name.clone(),
             resolution,
         };
@@ -239,8 +243,8 @@ impl ChannelInitiator {
         }
     }
 
-    async fn ask(&self, request: Request) -> Result<(), ChannelCommandError> {
-        let answer = self.connection.ask(request).await;
+    async fn ask(&self, request: impl Into<Request>) -> Result<(), ChannelCommandError> {
+        let answer = self.connection.ask(request.into()).await;
         answer.map(drop).map_err(ChannelCommandError::Engine)
     }
 }

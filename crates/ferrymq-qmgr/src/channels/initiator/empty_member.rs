@@ -5,18 +5,18 @@
 use std::collections::BTreeSet;
 
 use ferrymq_channel::Event;
-use ferrymq_engine::{Failure, Reply, Request};
+use ferrymq_engine::{ChannelRecords, Failure, request};
 use ferrymq_types::{ChannelName, SenderRow};
 use tracing::{debug, warn};
 
 use super::{ChannelCommandError, ChannelInitiator};
 use crate::channels::Status as _;
-use crate::engine_thread::handle::{Connection, unexpected};
+use crate::engine_thread::handle::Connection;
 
 /// The senders to other members that have neither a row among `rows` nor a message to send.
 pub(super) async fn unused_senders(
     connection: &Connection,
-    rows: &Reply,
+    rows: &ChannelRecords,
 ) -> Result<BTreeSet<ChannelName>, Failure> {
     let objects = connection.queue_manager().objects();
     let peers = Vec::from_iter(objects.uniform_peers().map(|peer| peer.channel.clone()));
@@ -26,12 +26,9 @@ pub(super) async fn unused_senders(
             continue;
         }
         let beginning = channel.transmission_queue.to_string();
-        let Reply::Queues(queues) = connection
-            .ask(Request::QueueStatistics { beginning })
-            .await?
-        else {
-            return Err(unexpected());
-        };
+        let queues = connection
+            .ask(request::QueueStatistics { beginning })
+            .await?;
         if queues
             .get(&channel.transmission_queue)
             .is_none_or(|queue| queue.depth == 0)
@@ -42,11 +39,8 @@ pub(super) async fn unused_senders(
     Ok(unused)
 }
 
-fn sender_row<'a>(rows: &'a Reply, channel: &ChannelName) -> Option<&'a SenderRow> {
-    let Reply::Channels { senders, .. } = rows else {
-        return None;
-    };
-    senders.iter().find(|row| row.channel == *channel)
+fn sender_row<'a>(rows: &'a ChannelRecords, channel: &ChannelName) -> Option<&'a SenderRow> {
+    rows.senders.iter().find(|row| row.channel == *channel)
 }
 
 /// Whether the numbers differ because one end began empty, and nothing is in doubt. `there` is the receiver's last number.
@@ -94,7 +88,7 @@ impl ChannelInitiator {
         channel: &ChannelName,
         there: u64,
     ) -> Result<(), ChannelCommandError> {
-        let rows = self.connection.ask(Request::ChannelRows).await;
+        let rows = self.connection.ask(request::ChannelRows).await;
         let rows = rows.map_err(ChannelCommandError::Engine)?;
         let began_empty = self.began_empty.contains(channel);
         if self.is_stopped(channel)

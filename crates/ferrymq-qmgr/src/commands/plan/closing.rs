@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ferrymq_engine::{ClientRequest, Reply, Request};
+use ferrymq_engine::request;
 use ferrymq_mqsc::Answer;
 use ferrymq_objects::Command;
 use ferrymq_types::{QueueName, ReasonCode};
@@ -34,10 +34,8 @@ impl CheckIdle {
         handle: &QueueManagerHandle,
     ) -> Result<(), ferrymq_engine::Failure> {
         let queue = QueueName::new(&self.queue).map_err(|_| unexpected())?;
-        let request = Request::Client(ClientRequest::StatisticsOf(queue.clone()));
-        let Reply::Queues(queues) = handle.connect().ask(request).await? else {
-            return Err(unexpected());
-        };
+        let request = request::StatisticsOf(queue.clone());
+        let queues = handle.connect().ask(request).await?;
         match queues.get(&queue) {
             Some(it) if it.depth > 0 => Err(ReasonCode::Q_NOT_EMPTY.into()),
             Some(it) if it.input_handles > 0 || it.output_handles > 0 || it.uncommitted > 0 => {

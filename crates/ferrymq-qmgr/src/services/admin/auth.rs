@@ -1,6 +1,6 @@
 //! `ferrymq.admin.v1.Auth`: users, access decisions and the audit log.
 
-use ferrymq_engine::{Reply, Request as Ask};
+use ferrymq_engine::request;
 use ferrymq_metadata::Member;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::admin_v1::auth_client::AuthClient;
@@ -9,7 +9,6 @@ use prost::Message as _;
 use tonic::{Request, Response, Status};
 
 use crate::audit::{Entry, Snapshot};
-use crate::engine_thread::handle::unexpected;
 use crate::error::call_error_with;
 use crate::security::{self, users};
 use crate::services::admin::{AdminService, Place, passed_on};
@@ -146,11 +145,9 @@ impl pb::auth_server::Auth for AuthService {
         let mut request = request.into_inner();
         match self.0.route(&mut request.queue_manager).await? {
             Place::Here(local) => {
-                let reply = local.handle.connect().ask(Ask::DynamicQueues).await;
+                let reply = local.handle.connect().ask(request::DynamicQueues).await;
                 let fail = |failure| *status(failure, local.handle.name());
-                let Reply::DynamicQueues(dynamic) = reply.map_err(fail)? else {
-                    return Err(fail(unexpected()));
-                };
+                let dynamic = reply.map_err(fail)?;
                 security::explain(
                     self.0.server.security(),
                     &local.handle,

@@ -80,14 +80,12 @@ fn summarize(original: &Message, edited: &Edited) -> EditSummary {
         difference.truncate(difference.floor_char_boundary(DIFFERENCE_LENGTH_MAX));
         difference.push_str("\n(cut off)\n");
     }
-    let mut summary = EditSummary::default();
-    summary.hashes = format!(
+    let hashes = format!(
         "body SHA-256 {} -> {}",
         hash(&original.body),
         hash(&edited.body)
     );
-    summary.difference = difference;
-    summary
+    EditSummary { hashes, difference }
 }
 
 /// One line for each property, then the body: as text, or in hexadecimal if it is not UTF-8.

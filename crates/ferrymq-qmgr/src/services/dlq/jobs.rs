@@ -1,11 +1,11 @@
 //! Redrive jobs, from the wire and to it.
 
-use ferrymq_engine::{DeadLetterRequest, Failure, JobControl, Reply, Request as Ask};
+use ferrymq_engine::{Failure, JobControl, request};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::{JobFilter, JobOrder, JobRow, ReasonCode, Sequence, Timestamp};
 
 use super::asked::{expiry_of, filter_of, queue};
-use crate::engine_thread::handle::{Connection, unexpected};
+use crate::engine_thread::handle::Connection;
 
 /// Groups of messages that go first, at most.
 const CANARY_MAX: usize = 16;
@@ -69,12 +69,8 @@ pub(super) async fn plan(
     order: JobOrder,
     last: Option<u64>,
 ) -> Result<pb::Job, Failure> {
-    let order = Box::new(order);
-    let request = match last.map(Sequence::new) {
-        Some(last) => Ask::DeadLetters(Box::new(DeadLetterRequest::PlanJob(order, last))),
-        None => Ask::PlanJob(order),
-    };
-    job(connection.ask(request).await?)
+    let request = request::PlanJob(Box::new(order), last.map(Sequence::new));
+    Ok(to_wire(&*connection.ask(request).await?))
 }
 
 pub(super) async fn control(
@@ -89,14 +85,13 @@ pub(super) async fn control(
         pb::JobControl::Unspecified => return Err(ReasonCode::OPTIONS_ERROR.into()),
     };
     let id = request.id;
-    job(connection.ask(Ask::ControlJob { id, control }).await?)
+    let job = connection.ask(request::ControlJob { id, control }).await?;
+    Ok(to_wire(&job))
 }
 
 pub(super) async fn list(connection: &Connection) -> Result<Vec<pb::Job>, Failure> {
-    match connection.ask(Ask::Jobs).await? {
-        Reply::Jobs(jobs) => Ok(jobs.iter().map(to_wire).collect()),
-        _ => Err(unexpected()),
-    }
+    let jobs = connection.ask(request::Jobs).await?;
+    Ok(jobs.iter().map(to_wire).collect())
 }
 
 /// Why a job cannot be planned, in words.
@@ -124,13 +119,6 @@ pub(super) fn explain_control(id: u32, failure: &Failure) -> Option<String> {
             "job {id} does not exist; `ferrymq dlq jobs` lists the jobs"
         )),
         _ => None,
-    }
-}
-
-fn job(reply: Reply) -> Result<pb::Job, Failure> {
-    match reply {
-        Reply::Job(row) => Ok(to_wire(&row)),
-        _ => Err(unexpected()),
     }
 }
 

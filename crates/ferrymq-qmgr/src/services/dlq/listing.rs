@@ -3,18 +3,16 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ferrymq_engine::{
-    Availability, DeadLetterReply, DeadLetterRequest, DumpItem, Failure, Listing, MatchIds, Move,
-};
+use ferrymq_engine::{Availability, DumpItem, Failure, Listing, MatchIds, Move, request};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::{QueueName, ReasonCode, Sequence};
 use futures::future::join_all;
 use tokio::time::Instant;
 
 use super::asked::{self, Asked};
-use super::{ask, pages, reading};
+use super::{pages, reading};
 use crate::authorities::is_dead_letter_queue;
-use crate::engine_thread::handle::{Connection, unexpected};
+use crate::engine_thread::handle::Connection;
 
 const MESSAGES_MAX: u32 = 500;
 /// Messages that the engine filters at once.
@@ -31,10 +29,8 @@ pub(super) async fn count(
     connection: &Connection,
     queue: &str,
 ) -> Result<pb::CountMessagesResponse, Failure> {
-    let request = DeadLetterRequest::CountStates(asked::queue(queue)?);
-    let DeadLetterReply::StateCounts(counts) = ask(connection, request).await? else {
-        return Err(unexpected());
-    };
+    let request = request::CountStates(asked::queue(queue)?);
+    let counts = connection.ask(request).await?;
     Ok(pb::CountMessagesResponse {
         ready: counts.ready,
         locked: counts.locked,
@@ -114,10 +110,8 @@ pub(super) async fn find(
 async fn locate(connection: &Connection, ids: MatchIds) -> Result<Vec<QueueName>, Failure> {
     let (mut queues, mut after) = (Vec::new(), None);
     loop {
-        let request = DeadLetterRequest::Locate(ids, after);
-        let DeadLetterReply::Located(found, next) = ask(connection, request).await? else {
-            return Err(unexpected());
-        };
+        let request = request::LocateMessage(ids, after);
+        let (found, next) = connection.ask(request).await?;
         queues.extend(found);
         after = next;
         if after.is_none() {
@@ -195,10 +189,8 @@ impl<'a> Reader<'a> {
         listing.max = request.limit as usize;
         let mut page = pb::ListMessagesResponse::default();
         loop {
-            let step = DeadLetterRequest::List(Box::new(listing.clone()));
-            let DeadLetterReply::Listed(listed) = ask(self.connection, step).await? else {
-                return Err(unexpected());
-            };
+            let step = request::ListMessages(Box::new(listing.clone()));
+            let listed = self.connection.ask(step).await?;
             page.depth = listed.depth;
             page.examined = page.examined.saturating_add(listed.examined);
             let (mut items, skipped) = self.matching(&asked, listed.positions).await?;

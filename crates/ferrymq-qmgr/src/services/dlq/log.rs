@@ -4,13 +4,13 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use ferrymq_engine::{Failure, Reply, Request};
+use ferrymq_engine::{Failure, request};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::{AccountEntry, QueueName, ReasonCode, Timestamp};
 use tonic::Status;
 
 use super::operation_text;
-use crate::engine_thread::handle::{Connection, unexpected};
+use crate::engine_thread::handle::Connection;
 use crate::services::status;
 
 /// Entries that the engine is asked for at once.
@@ -53,17 +53,14 @@ impl LogReader {
 
     async fn read_page(&mut self, after: u64) -> Result<(), Failure> {
         let since = Timestamp::from_millis(self.wanted.since_ms);
-        let Reply::Account(page) = self
+        let page = self
             .connection
-            .ask(Request::Account {
+            .ask(request::Account {
                 after,
                 since,
                 limit: PAGE,
             })
-            .await?
-        else {
-            return Err(unexpected());
-        };
+            .await?;
         self.after = page
             .last()
             .map(|entry| entry.number)

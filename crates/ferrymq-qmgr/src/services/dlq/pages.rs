@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ferrymq_engine::{
-    DeadLetterReply, DeadLetterRequest, DumpItem, Failure, Move, MoveTo, MovedPage, Operation,
-    REMOVED_QUEUE, Survey,
+    DumpItem, Failure, Move, MoveTo, MovedPage, Operation, REMOVED_QUEUE, Survey, request,
 };
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::{MessageId, QueueName, ReasonCode, Sequence};
@@ -14,7 +13,7 @@ use tokio::time::{Instant, sleep_until};
 use tonic::Status;
 
 use super::asked::Asked;
-use super::{ask, operation_text, reading, refused};
+use super::{operation_text, reading, refused};
 use crate::engine_thread::handle::{Connection, unexpected};
 
 /// Messages that a page looks at, and moves at most: one write set.
@@ -29,10 +28,8 @@ pub(super) async fn page(
     order: Move,
     operation: &mut Operation,
 ) -> Result<MovedPage, Failure> {
-    let request = DeadLetterRequest::Page(Box::new(order), Box::new(operation.clone()));
-    let DeadLetterReply::Page(page, continued) = ask(connection, request).await? else {
-        return Err(unexpected());
-    };
+    let request = request::MovePage(Box::new(order), Some(Box::new(operation.clone())));
+    let (page, continued) = connection.ask(request).await?;
     *operation = *continued;
     Ok(page)
 }
@@ -69,13 +66,11 @@ impl Pages {
 
     /// Asks the engine for the source queues.
     async fn find_sources(&mut self) -> Result<(), Failure> {
-        let request = if self.asked.order.to == MoveTo::Back {
-            DeadLetterRequest::UndoSources(self.asked.operation.of_operation)
+        let queues = if self.asked.order.to == MoveTo::Back {
+            let undone = self.asked.operation.of_operation;
+            self.connection.ask(request::UndoSources(undone)).await?
         } else {
-            DeadLetterRequest::RetrySources
-        };
-        let DeadLetterReply::Queues(queues) = ask(&self.connection, request).await? else {
-            return Err(unexpected());
+            self.connection.ask(request::RetrySources).await?
         };
         self.sources = queues.into();
         if let Some(at) = &self.continues_at {

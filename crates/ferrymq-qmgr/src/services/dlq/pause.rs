@@ -4,15 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ferrymq_engine::{
-    ClientReply, ClientRequest, DeadLetterReply, DeadLetterRequest, Failure, Reply, Request,
-};
+use ferrymq_engine::{Failure, request};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::admin_v1::move_messages_request::To;
 use ferrymq_types::{QueueManagerName, QueueName, Sequence};
 use tokio::time::{Instant, timeout_at};
 
-use super::{ask, asked};
+use super::asked;
 use crate::engine_thread::handle::{Connection, QueueManagerHandle, unexpected};
 use crate::replication::{MemberCall, Replication};
 
@@ -61,21 +59,18 @@ impl PauseCall {
     pub(crate) async fn answer(self, handle: &QueueManagerHandle) -> Result<Names, Failure> {
         let connection = handle.connect();
         let queues = Vec::from_iter(self.queues.iter().filter_map(|it| QueueName::new(it).ok()));
-        let request = match self.step.ok_or_else(unexpected)? {
-            Step::RetrySources(_) => {
-                return sources(&connection, DeadLetterRequest::RetrySources).await;
-            }
-            Step::UndoSources(id) => {
-                return sources(&connection, DeadLetterRequest::UndoSources(Some(id))).await;
-            }
+        let found = match self.step.ok_or_else(unexpected)? {
+            Step::RetrySources(_) => connection.ask(request::RetrySources).await?,
+            Step::UndoSources(id) => connection.ask(request::UndoSources(Some(id))).await?,
             Step::Flush(_) => return Ok(flush(&connection).await),
-            Step::Pause(id) => ClientRequest::PauseMoves(id, queues),
-            Step::ArrivedAfter(last) => ClientRequest::ArrivedAfter(Sequence::new(last), queues),
+            Step::Pause(id) => connection.ask(request::PauseMoves(id, queues)).await?,
+            Step::ArrivedAfter(last) => {
+                connection
+                    .ask(request::ArrivedAfter(Sequence::new(last), queues))
+                    .await?
+            }
         };
-        match connection.ask(Request::Client(request)).await? {
-            Reply::Client(ClientReply::Queues(queues)) => Ok(names_of(&queues)),
-            _ => Err(unexpected()),
-        }
+        Ok(names_of(&found))
     }
 }
 
@@ -84,19 +79,12 @@ fn names_of(queues: &[QueueName]) -> Names {
     Names { names }
 }
 
-async fn sources(connection: &Connection, request: DeadLetterRequest) -> Result<Names, Failure> {
-    match ask(connection, request).await? {
-        DeadLetterReply::Queues(queues) => Ok(names_of(&queues)),
-        _ => Err(unexpected()),
-    }
-}
-
 async fn flush(connection: &Connection) -> Names {
     let objects = connection.queue_manager().objects();
     let deadline = Instant::now() + FLUSH_TIMEOUT;
     let (mut members, mut flushes) = (Vec::new(), Vec::new());
     for peer in objects.uniform_peers() {
-        let request = Request::Client(ClientRequest::Flush(peer.queue_manager.clone()));
+        let request = request::Flush(peer.queue_manager.clone());
         members.push(peer.queue_manager.to_string());
         flushes.push(timeout_at(deadline, connection.ask(request)));
     }

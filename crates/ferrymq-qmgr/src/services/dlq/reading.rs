@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use ferrymq_engine::{DeadLetterReply, DeadLetterRequest, DumpItem, Failure, Ruling};
+use ferrymq_engine::{DumpItem, Failure, Ruling, request};
 use ferrymq_proto::storage::StoredRow as _;
 use ferrymq_proto::{admin_v1 as pb, convert, v1};
 use ferrymq_types::{BodyId, Message, MessageDescriptor, MessageRow, ReasonCode, Timestamp};
 use prost::Message as _;
 
-use super::{ask, asked, operation_text};
+use super::{asked, operation_text};
 use crate::engine_thread::handle::{Connection, unexpected};
 
 /// Messages of one import call.
@@ -85,14 +85,9 @@ pub(super) async fn describe(
     item: DumpItem,
     export: bool,
 ) -> Result<Option<pb::ReadMessageResponse>, Failure> {
-    let DeadLetterReply::State(state) = ask(
-        connection,
-        DeadLetterRequest::State(item.queue.0, item.sequence),
-    )
-    .await?
-    else {
-        return Err(unexpected());
-    };
+    let state = connection
+        .ask(request::MessageState(item.queue.0, item.sequence))
+        .await?;
     let (Some(state), Some(message)) = (state, load(connection, &item).await?) else {
         return Ok(None);
     };
@@ -196,20 +191,14 @@ pub(super) async fn import(
         .into_iter()
         .map(message_of)
         .collect::<Result<_, _>>()?;
-    match ask(
-        connection,
-        DeadLetterRequest::ImportScheduled {
-            queue,
-            messages,
-            who,
-        },
-    )
-    .await?
-    {
-        DeadLetterReply::Imported(imported, refusal) => Ok(pb::ImportMessagesResponse {
-            imported,
-            reason: refusal.map_or(0, ReasonCode::get),
-        }),
-        _ => Err(unexpected()),
-    }
+    let import = request::Import {
+        queue,
+        messages,
+        who,
+    };
+    let (imported, refusal) = connection.ask(import).await?;
+    Ok(pb::ImportMessagesResponse {
+        imported,
+        reason: refusal.map_or(0, ReasonCode::get),
+    })
 }

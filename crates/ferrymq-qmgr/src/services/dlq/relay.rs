@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use ferrymq_engine::{DeadLetterReply, DeadLetterRequest, MoveTo};
+use ferrymq_engine::{MoveTo, request};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::admin_v1::move_relay_server::{MoveRelay, MoveRelayServer};
 use futures::StreamExt as _;
@@ -13,8 +13,8 @@ use futures::stream::BoxStream;
 use tonic::{Request, Response, Status};
 
 use super::pages::{Moving, Pages};
-use super::{ask, asked, failover, log_move, operation_text};
-use crate::engine_thread::handle::{Connection, QueueManagerHandle, unexpected};
+use super::{asked, failover, log_move, operation_text};
+use crate::engine_thread::handle::{Connection, QueueManagerHandle};
 use crate::services::admin::{AdminService, Place};
 use crate::services::server_trait::{apply, grpc_service};
 use crate::services::status;
@@ -151,19 +151,14 @@ async fn resume(
     after: Option<u64>,
 ) -> Result<Logged, Status> {
     let fail = |failure| *status(failure, connection.queue_manager().name());
-    let reply = ask(connection, DeadLetterRequest::Resume { operation, after }).await;
-    match reply.map_err(fail)? {
-        DeadLetterReply::Logged {
-            targets,
-            has_moved,
-            last_entry,
-            last_message,
-        } => Ok(Logged {
-            targets,
-            has_moved,
-            last_entry,
-            last_message: last_message.get(),
-        }),
-        _ => Err(fail(unexpected())),
-    }
+    let reply = connection
+        .ask(request::ResumeOperation { operation, after })
+        .await;
+    let logged = reply.map_err(fail)?;
+    Ok(Logged {
+        targets: logged.targets,
+        has_moved: logged.has_moved,
+        last_entry: logged.last_entry,
+        last_message: logged.last_message.get(),
+    })
 }

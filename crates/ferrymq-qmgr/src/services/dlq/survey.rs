@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ferrymq_engine::{Consequence, DeadLetterReply, DeadLetterRequest, Survey};
+use ferrymq_engine::{Consequence, Survey, request};
 use ferrymq_objects::QueueManager;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::Timestamp;
@@ -13,8 +13,8 @@ use tokio::time::Instant;
 use tonic::Status;
 
 use super::pages::Pages;
-use super::{ask, asked, refused};
-use crate::engine_thread::handle::{QueueManagerHandle, unexpected};
+use super::{asked, refused};
+use crate::engine_thread::handle::QueueManagerHandle;
 
 const SCAN_TIME_MAX: Duration = Duration::from_secs(60);
 /// Pages that a small preview reads however long they take, so that it is complete on a busy node.
@@ -50,11 +50,8 @@ pub(super) async fn effects(
 ) -> Result<pb::PreviewDefinitionResponse, Status> {
     let deadline = Instant::now() + Duration::from_millis(scan_ms.into()).min(SCAN_TIME_MAX);
     let fail = |failure| refused(failure, handle.name(), |_| None);
-    let request = DeadLetterRequest::AffectedBy(Arc::clone(&proposed));
-    let reply = ask(&handle.connect(), request).await.map_err(fail)?;
-    let DeadLetterReply::Depths(queues) = reply else {
-        return Err(fail(unexpected()));
-    };
+    let request = request::AffectedBy(Arc::clone(&proposed));
+    let queues = handle.connect().ask(request).await.map_err(fail)?;
     let survey = Survey::of_definitions(proposed);
     let mut preview = pb::PreviewDefinitionResponse {
         total: queues.iter().map(|(_, depth)| depth).sum(),

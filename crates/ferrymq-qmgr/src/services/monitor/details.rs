@@ -1,10 +1,9 @@
 //! Details of connections, channel errors and the node, for the `Monitor` service.
 
-use ferrymq_engine::{ClientReply, ClientRequest, ConnectionId, Failure, Reply, Request};
+use ferrymq_engine::{ConnectionId, Failure, request};
 use ferrymq_journal::{Disk as _, OsDisk};
 use ferrymq_proto::admin_v1 as pb;
 
-use crate::engine_thread::handle::unexpected;
 use crate::host::Host;
 use crate::queue_managers::LocalQueueManager;
 
@@ -12,10 +11,7 @@ pub(super) async fn connections(
     local: &LocalQueueManager,
 ) -> Result<pb::ListConnectionsResponse, Failure> {
     let connection = local.handle.connect();
-    let reply = connection.ask(Request::Client(ClientRequest::Uncommitted));
-    let Reply::Client(ClientReply::Uncommitted(counts)) = reply.await? else {
-        return Err(unexpected());
-    };
+    let counts = connection.ask(request::Uncommitted).await?;
     let sessions = local.handle.sessions().entries();
     let connections = sessions.iter().map(|session| {
         let id = session.status().id;

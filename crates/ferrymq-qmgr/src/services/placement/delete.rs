@@ -1,6 +1,6 @@
 //! Deletes a queue manager. Unless its messages may be discarded, it is closed first, and deleted only if it then proves empty.
 
-use ferrymq_engine::{REMOVED_QUEUE, Reply, Request};
+use ferrymq_engine::{REMOVED_QUEUE, request};
 use ferrymq_mqsc::Command;
 use ferrymq_objects::{
     CHANNEL_EVENT_QUEUE, CHANNEL_INITIATION_QUEUE, Channel, PERFORMANCE_EVENT_QUEUE,
@@ -83,7 +83,7 @@ fn in_use(defined: &QueueManager, obstacles: &[Obstacle]) -> Status {
 /// Durable subscriptions belong to one queue manager. Without it, their subscribers would miss later publications.
 async fn subscriptions(local: &LocalQueueManager) -> Vec<Obstacle> {
     let (name, connection) = (local.handle.name(), local.handle.connect());
-    let Ok(Reply::Topics(status)) = connection.ask(Request::TopicStatus).await else {
+    let Ok(status) = connection.ask(request::TopicStatus).await else {
         return vec![silent(name)];
     };
     let mut obstacles = Vec::new();

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use ferrymq_engine::{ClientRequest, Failure, QueueStatistics, Request};
+use ferrymq_engine::{Failure, QueueStatistics, request};
 use ferrymq_mqsc::Command;
 use ferrymq_objects::{Queue, QueueManager, RETAINED_QUEUE, Usage};
 use ferrymq_types::{HomeKey, QueueManagerName, QueueName, ReasonCode};
@@ -86,7 +86,7 @@ impl PlacementService {
         let (drain, mut keeps_since) = (local.handle.connect(), Some(progress_at));
         while let Some(obstacles) = self.delete_if_unused(local, heir.as_ref()).await? {
             if keeps_since.take_if(|it| it.elapsed() >= KEEP_MAX).is_some() {
-                drain.tell(Request::Client(ClientRequest::DrainAll));
+                drain.tell(request::DrainAll);
             }
             let left = obstacles.iter().map(|obstacle| obstacle.count).sum();
             if left < least {

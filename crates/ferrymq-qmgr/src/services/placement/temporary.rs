@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ferrymq_engine::{Failure, QueueStatistics, Reply, Request};
+use ferrymq_engine::{Failure, QueueStatistics, request};
 use ferrymq_types::QueueName;
 
-use crate::engine_thread::handle::unexpected;
 use crate::homes::Homes;
 use crate::moving::{self, cause};
 
@@ -21,9 +20,7 @@ pub(super) async fn filled_queues(homes: &Homes) -> Result<(Queues, Queues), Fai
         moving::filled_queues(homes).await?,
         homes.handle().connect(),
     );
-    let Reply::DynamicQueues(mut dynamic) = engine.ask(Request::DynamicQueues).await? else {
-        return Err(unexpected());
-    };
+    let mut dynamic = engine.ask(request::DynamicQueues).await?;
     dynamic.retain(|_, it| it.definition_type.is_temporary());
     Ok(filled
         .into_iter()

@@ -1,0 +1,207 @@
+//! Plans the first and the last step of a move within a uniform cluster that this queue manager takes.
+
+use bytes::Bytes;
+use ferrymq_objects::LocalQueue;
+use ferrymq_types::{
+    AccountReason, Change, DeliveryCount, MessageDescriptor, MessageRow, ObjectId, Placement,
+    Priority, QueueManagerName, QueueName, Sequence, Timestamp,
+};
+
+use super::{Moved, Plan, RelocationHandler};
+use crate::api::Step;
+use crate::entry::Entry;
+use crate::handlers::routing::with_transmission_header;
+use crate::queues::Watched;
+use crate::redefinitions::{Since, record_destination};
+use crate::redistribution::transit;
+use crate::topics::is_managed;
+
+impl RelocationHandler<'_> {
+    /// Plans that a message goes to the transmission queue of another member. `row` has the properties with which it travels.
+    pub(crate) fn plan_departure(
+        &mut self,
+        step: &Step<'_>,
+        from: (ObjectId, Sequence),
+        row: &MessageRow,
+        to: (&QueueName, &QueueManagerName),
+        transmission_queue: &LocalQueue,
+        plan: &mut Plan,
+    ) {
+        let moved = self.in_transit(step, from.0, row, to);
+        self.plan_unlogged(from, row, (transmission_queue, None), moved, plan);
+        self.queues.watch(self.catalog, from.0, Watched::Left);
+    }
+
+    /// As [`Self::plan_departure`], for a message that no later one of its queue may pass, whatever their priorities.
+    pub(crate) fn plan_forward(
+        &mut self,
+        step: &Step<'_>,
+        from: (ObjectId, Sequence),
+        row: &MessageRow,
+        to: (&QueueName, &QueueManagerName),
+        transmission_queue: &LocalQueue,
+        plan: &mut Plan,
+    ) {
+        let (mut descriptor, header) = self.in_transit(step, from.0, row, to);
+        descriptor.priority = Priority::MAX;
+        descriptor.leave_group();
+        descriptor.message_flags = 0;
+        self.plan_unlogged(
+            from,
+            row,
+            (transmission_queue, None),
+            (descriptor, header),
+            plan,
+        );
+        self.queues.watch(self.catalog, from.0, Watched::Left);
+    }
+
+    /// A message as it is on the transmission queue to `member`.
+    fn in_transit(
+        &self,
+        step: &Step<'_>,
+        from: ObjectId,
+        row: &MessageRow,
+        (name, member): (&QueueName, &QueueManagerName),
+    ) -> (MessageDescriptor, Bytes) {
+        let own = &row.descriptor;
+        let mut sent = own.clone();
+        if self.queues.get(from).is_some_and(|q| q.keeps_expired()) {
+            // A dead letter does not expire on its way either.
+            sent.record_expiry();
+            sent.expires_at = None;
+        }
+        record_destination(self.catalog, &mut sent, name, Since::exactly(step.now));
+        let names = (name, Some(member));
+        let wrapped =
+            with_transmission_header(self.catalog, sent, &row.header, Bytes::new(), names, step);
+        // It keeps its group on the transmission queue, so that only whole groups are recalled.
+        let mut descriptor = MessageDescriptor {
+            correlation_id: transit::MOVING,
+            group_id: own.group_id,
+            message_sequence_number: own.message_sequence_number,
+            message_flags: own.message_flags,
+            ..wrapped.descriptor
+        };
+        descriptor.set_placement(Placement::Moving);
+        (descriptor, wrapped.header)
+    }
+
+    /// Plans that an unsent message returns to its queue, whatever `MAXDEPTH` and `PUT` say. Returns its new place and its due
+    /// time; `None` if the queue is gone, or if the message must keep its place.
+    pub(crate) fn plan_recall(
+        &mut self,
+        step: &Step<'_>,
+        (from, sequence): (ObjectId, Sequence),
+        row: &MessageRow,
+        plan: &mut Plan,
+    ) -> Option<(ObjectId, Sequence, Option<Timestamp>)> {
+        let (own, (name, _)) = self
+            .queues
+            .as_addressed(self.catalog, from, row, step.now)?;
+        let former = transit::former_place(&own.descriptor);
+        // The queue of a subscription there is not the one of that name here.
+        let id = if is_managed(&name) {
+            former?.0
+        } else {
+            self.catalog.local(&name).ok()?
+        };
+        let queue = self.queues.get(id).filter(|q| !q.is_closed())?;
+        let keeps_order = is_managed(&name) || queue.needs_home(self.catalog);
+        if keeps_order && !self.catalog.queues_without_channel().contains(&from) {
+            return None;
+        }
+        // It goes ahead of the messages that had yet to be sent.
+        let position = former
+            .filter(|&(of, at)| of == id && self.queues.entry(id, at).is_none())
+            .map(|(_, at)| at)
+            // A running clear has not counted it.
+            .filter(|at| keeps_order || !queue.is_purged(*at));
+        let target = queue.definition()?.clone();
+        let MessageRow {
+            mut descriptor,
+            header,
+            ..
+        } = *own;
+        let transit::DeliveryState { delivery, pardons } = transit::unpack(&mut descriptor);
+        descriptor.properties.clear_transit();
+        descriptor.put_time = row.descriptor.put_time;
+        let me = &self.catalog.qmgr().attributes.name;
+        descriptor.put_queue_manager.take_if(|name| name == me);
+        self.plan_unlogged(
+            (from, sequence),
+            row,
+            (&target, position),
+            (descriptor, header),
+            plan,
+        );
+
+        let (&(queue, sequence), due) = (plan.arrived.last()?, delivery.due);
+        let entry = self.queues.restore_attempts(
+            self.catalog,
+            (queue, sequence),
+            delivery.count,
+            pardons,
+        )?;
+        if entry.is_persistent() && (delivery.count > 0 || due.is_some()) {
+            plan.changes.push(Change::SetDeliveryCount {
+                queue,
+                sequence,
+                delivery,
+            });
+        }
+        Some((queue, sequence, due))
+    }
+
+    /// Plans that a message of a dynamic queue goes unchanged to the defined queue of its name. Returns its new place.
+    pub(crate) fn plan_merge(
+        &mut self,
+        from: (ObjectId, Sequence),
+        (row, entry): (&MessageRow, &Entry),
+        heir: &LocalQueue,
+        plan: &mut Plan,
+    ) -> Option<Sequence> {
+        let pardons = self.queues.get(from.0)?.suspects().pardons(from.1);
+        self.plan_unlogged(
+            from,
+            row,
+            (heir, None),
+            (row.descriptor.clone(), row.header.clone()),
+            plan,
+        );
+        let &(queue, sequence) = plan.arrived.last()?;
+        let mut delivery = DeliveryCount::of(entry.backout_count);
+        delivery.due = entry.due;
+        self.queues
+            .restore_attempts(self.catalog, (queue, sequence), delivery.count, pardons)?;
+        if entry.is_persistent() && (delivery.count > 0 || entry.due.is_some()) {
+            plan.changes.push(Change::SetDeliveryCount {
+                queue,
+                sequence,
+                delivery,
+            });
+        }
+        Some(sequence)
+    }
+
+    /// Like a transmission, a move between members has no entry in the message log.
+    fn plan_unlogged(
+        &mut self,
+        (from, sequence): (ObjectId, Sequence),
+        row: &MessageRow,
+        target: (&LocalQueue, Option<Sequence>),
+        (descriptor, header): (MessageDescriptor, Bytes),
+        plan: &mut Plan,
+    ) {
+        let moved = Moved {
+            descriptor,
+            header,
+            new_body: None,
+            reason: AccountReason::Moved,
+            who: String::new(),
+        };
+        let notes = plan.notes.len();
+        self.plan_move_to((from, sequence), row, target, moved, plan);
+        plan.notes.truncate(notes);
+    }
+}
