@@ -142,7 +142,7 @@ impl Applications {
 /// A failure of the engine, as a caller sees it.
 pub(crate) fn call_error(failure: Failure, queue_manager: &QueueManagerName) -> CallError {
     let reason = failure.reason;
-    let (object, text) = failure.into_parts();
+    let (object, text) = (failure.object, failure.explanation);
     let mut error = CallError::new(reason, object, Some(queue_manager.to_string()));
     let of_selector = [
         ReasonCode::SELECTOR_SYNTAX_ERROR,
@@ -169,17 +169,14 @@ pub(crate) fn selector(text: &str) -> Result<Option<Arc<Selector>>, Failure> {
     }
     match Selector::parse_for_consumer(text) {
         Ok(selector) => Ok(Some(Arc::new(selector))),
-        Err(error) => Err(Failure {
-            reason: error.reason(),
-            object: Some(format!("selector {error}")),
-        }),
+        Err(error) => Err(Failure::new(
+            error.reason(),
+            Some(format!("selector {error}")),
+        )),
     }
 }
 
 /// A failure about a queue, if the call names one.
 pub(crate) fn failed(reason: ReasonCode, queue: Option<&QueueName>) -> Failure {
-    Failure {
-        reason,
-        object: queue.map(ToString::to_string),
-    }
+    Failure::new(reason, queue.map(ToString::to_string))
 }

@@ -68,10 +68,7 @@ impl Attempt {
 
 /// What a caller that may not do something hears: nothing more than that.
 pub(crate) const fn not_authorized() -> Failure {
-    Failure {
-        reason: ReasonCode::NOT_AUTHORIZED,
-        object: None,
-    }
+    Failure::new(ReasonCode::NOT_AUTHORIZED, None)
 }
 
 /// A user of whom nothing but the name is known: a channel or a record says that somebody is this one.
@@ -170,10 +167,7 @@ impl Asker {
     ) -> Result<(), Failure> {
         further_queues(descriptor, data).try_for_each(|name| {
             self.may_open(handle, &name, &[Authority::Put])
-                .map_err(|failure| Failure {
-                    object: Some(name.queue.to_string()),
-                    ..failure
-                })
+                .map_err(|failure| Failure::of(failure.reason, &name.queue))
         })
     }
 

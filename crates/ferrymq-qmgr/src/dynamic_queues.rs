@@ -261,5 +261,5 @@ fn not_defined(cause: ReasonCode, name: &QueueName) -> Failure {
 
 fn refusal(reason: ReasonCode, name: &QueueName, text: &str) -> Failure {
     let object = Some(name.to_string());
-    Failure { reason, object }.explained(text)
+    Failure::new(reason, object).explained(text)
 }

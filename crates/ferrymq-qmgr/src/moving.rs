@@ -72,7 +72,7 @@ fn with_state((key, home): &Row, state: HomeState) -> HomeChange {
 /// A failure as a sentence for an operator.
 pub(crate) fn cause(failure: Failure) -> String {
     let reason = failure.reason;
-    match failure.into_parts() {
+    match (failure.object, failure.explanation) {
         (_, Some(text)) => text,
         (Some(object), None) => format!("{object}: {reason}"),
         (None, None) => reason.to_string(),

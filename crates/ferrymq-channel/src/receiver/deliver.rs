@@ -352,7 +352,7 @@ impl ReceiverMca {
         };
         if let Some(reason) = queue_managers_reason(&failure, follows_others) {
             let object = Some(d.remote_queue.clone());
-            let failure = Failure { reason, object };
+            let failure = Failure::new(reason, object);
             self.delivery_failed(now, "put a message", failure, effects);
             return;
         }
@@ -625,10 +625,7 @@ impl ReceiverMca {
     }
 
     pub(super) fn unexpected_answer(&mut self, what: &'static str, effects: &mut Effects) {
-        let failure = Failure {
-            reason: ReasonCode::UNEXPECTED_ERROR,
-            object: None,
-        };
+        let failure = Failure::from(ReasonCode::UNEXPECTED_ERROR);
         self.queue_manager_refused(what, failure, effects);
     }
 }

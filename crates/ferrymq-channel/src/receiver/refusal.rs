@@ -63,7 +63,7 @@ impl ReceiverMca {
         if close.reason != CloseReason::BatchRefused || self.in_fast() {
             return self.queue_manager_refused(what, failure, effects);
         }
-        let Failure { reason, object } = failure;
+        let Failure { reason, object, .. } = failure;
         self.report(
             Event::QueueManagerRefused {
                 what,

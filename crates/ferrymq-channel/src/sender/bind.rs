@@ -400,10 +400,7 @@ impl SenderMca {
         what: &'static str,
         effects: &mut Effects,
     ) {
-        let failure = ferrymq_engine::Failure {
-            reason: ReasonCode::UNEXPECTED_ERROR,
-            object: None,
-        };
+        let failure = ferrymq_engine::Failure::from(ReasonCode::UNEXPECTED_ERROR);
         self.queue_manager_refused(what, failure, effects);
         self.fail(now, None, effects);
     }

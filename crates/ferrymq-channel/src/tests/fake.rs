@@ -16,10 +16,7 @@ use super::{Kind, channel_name, object_name, qmgr, reason, transmission};
 use crate::{Answer, AskId};
 
 fn failed(reason: ReasonCode) -> Answer {
-    Err(Failure {
-        reason,
-        object: None,
-    })
+    Err(Failure::from(reason))
 }
 
 fn put_done() -> Reply {

@@ -133,10 +133,7 @@ fn conversation() -> impl Strategy<Value = Vec<Step>> {
 /// Answers as a queue manager would.
 fn answer(request: &Request, fails: Option<u32>) -> Result<Reply, Failure> {
     if let Some(code) = fails {
-        return Err(Failure {
-            reason: reason(code),
-            object: None,
-        });
+        return Err(Failure::from(reason(code)));
     }
     Ok(match request {
         Request::OpenReceiver(_) => Reply::Receiver(ReceiverState {
@@ -350,10 +347,7 @@ fn run_sender(steps: Vec<SenderStep>, call_answer: CallAnswer) {
                         _ => None,
                     };
                     let result = match fails {
-                        Some(code) => Some(Err(Failure {
-                            reason: reason(code),
-                            object: None,
-                        })),
+                        Some(code) => Some(Err(Failure::from(reason(code)))),
                         None => from.answer(now, ask, request),
                     };
                     let Some(result) = result else { continue };

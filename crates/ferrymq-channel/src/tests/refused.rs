@@ -674,10 +674,7 @@ fn regression_a_partner_that_falls_silent_before_it_withdraws_a_message_is_given
         ask: AskId(ask),
         result,
     };
-    let unknown = ferrymq_engine::Failure {
-        reason: ReasonCode::UNKNOWN_OBJECT_NAME,
-        object: None,
-    };
+    let unknown = ferrymq_engine::Failure::from(ReasonCode::UNKNOWN_OBJECT_NAME);
     let state = ferrymq_engine::ReceiverState { row };
     let end = BatchEnd {
         batch: UnitOfWorkId::new([9; 16]),

@@ -68,7 +68,7 @@ impl AttributedCause {
             return Self::of(CALL_FAILED);
         };
         // Other objects are ids, which would put each dead letter into a group of its own.
-        let queue = why.clone().into_parts().0;
+        let queue = why.object.as_ref();
         match queue.filter(|_| !ABOUT_UNIT.contains(&why.reason)) {
             Some(queue) => Self::of(&format!("{CALL_FAILED}: {} at {queue}", why.reason)),
             None => Self::of(&format!("{CALL_FAILED}: {}", why.reason)),

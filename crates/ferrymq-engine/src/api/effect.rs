@@ -196,37 +196,40 @@ pub enum Event {
 pub struct Failure {
     /// The reason code.
     pub reason: ReasonCode,
-    /// The object concerned, if any. An explanation can follow it: see [`Failure::into_parts`].
+    /// The object concerned, if any.
     pub object: Option<String>,
+    /// A sentence for the caller, in place of the reason code's general one.
+    pub explanation: Option<String>,
 }
 
 impl Failure {
-    /// Separates the object from the explanation.
-    const SEPARATOR: char = '\0';
-
-    /// Adds a sentence for the caller, in place of the reason code's general one. It must not contain U+0000.
+    /// A failure without an explanation.
     #[must_use]
-    pub fn explained(mut self, text: &str) -> Self {
-        let object = self.object.get_or_insert_default();
-        object.push(Self::SEPARATOR);
-        object.push_str(text);
-        self
+    pub const fn new(reason: ReasonCode, object: Option<String>) -> Self {
+        Self {
+            reason,
+            object,
+            explanation: None,
+        }
     }
 
-    /// The object and the explanation.
+    /// A failure that concerns `object`.
     #[must_use]
-    pub fn into_parts(self) -> (Option<String>, Option<String>) {
-        match self
-            .object
-            .as_deref()
-            .and_then(|all| all.rsplit_once(Self::SEPARATOR))
-        {
-            Some((object, text)) => (
-                (!object.is_empty()).then(|| object.to_owned()),
-                Some(text.to_owned()),
-            ),
-            None => (self.object, None),
-        }
+    pub fn of(reason: ReasonCode, object: &impl ToString) -> Self {
+        Self::new(reason, Some(object.to_string()))
+    }
+
+    /// Sets the explanation.
+    #[must_use]
+    pub fn explained(mut self, text: &str) -> Self {
+        self.explanation = Some(text.to_owned());
+        self
+    }
+}
+
+impl From<ReasonCode> for Failure {
+    fn from(reason: ReasonCode) -> Self {
+        Self::new(reason, None)
     }
 }
 

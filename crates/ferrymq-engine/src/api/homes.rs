@@ -33,12 +33,12 @@ impl Failure {
             ReasonCode::HOME_ELSEWHERE,
             &format!("{home}@{cluster}@{addresses}"),
         )
-        .explained(&text.replace('\0', " "))
+        .explained(&text)
     }
 
     /// 9023. `text` gives the cause and the next step.
     #[must_use]
     pub fn home_unavailable(key: &HomeKey, text: &str) -> Self {
-        Self::of(ReasonCode::HOME_NOT_AVAILABLE, &key.name()).explained(&text.replace('\0', " "))
+        Self::of(ReasonCode::HOME_NOT_AVAILABLE, &key.name()).explained(text)
     }
 }

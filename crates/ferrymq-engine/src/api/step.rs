@@ -34,23 +34,5 @@ impl Step<'_> {
     }
 }
 
-impl From<ReasonCode> for Failure {
-    fn from(reason: ReasonCode) -> Self {
-        Self {
-            reason,
-            object: None,
-        }
-    }
-}
-
-impl Failure {
-    pub(crate) fn of(reason: ReasonCode, object: &impl ToString) -> Self {
-        Self {
-            reason,
-            object: Some(object.to_string()),
-        }
-    }
-}
-
 /// What a request comes to: an answer and the position that it waits for.
 pub(crate) type Answer = Result<(Position, Reply), Failure>;

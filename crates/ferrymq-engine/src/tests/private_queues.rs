@@ -300,7 +300,7 @@ fn regression_a_reply_for_another_member_is_routed_or_refused() {
             Request::Put(reply(named(&queue))),
             open(&queue, "", |it| it.output = true),
         ] {
-            let (_, text) = bench.w.answer(C1, request).1.unwrap_err().into_parts();
+            let text = bench.w.answer(C1, request).1.unwrap_err().explanation;
             assert!(text.unwrap().starts_with("another queue manager created"));
         }
     }

@@ -237,10 +237,7 @@ fn is_opening_id(id: &str) -> bool {
 }
 
 fn in_doubt(member: &QueueManagerName, quorum: Quorum) -> Failure {
-    let failure = Failure {
-        reason: ReasonCode::IN_DOUBT,
-        object: Some(OBJECT.to_owned()),
-    };
+    let failure = Failure::of(ReasonCode::IN_DOUBT, &OBJECT);
     failure.explained(&if quorum == Quorum::All {
         format!(
             "member {member} does not answer, and may have stored {OBJECT} before a reconnect, so it was not stored again; check at the receiver when {member} is back, or send it again if a duplicate does no harm"

@@ -118,7 +118,7 @@ impl Caller {
         if failure.reason != ReasonCode::UNKNOWN_OBJECT_NAME {
             return None;
         }
-        let (Some(name), None) = failure.clone().into_parts() else {
+        let (Some(name), None) = (failure.object.clone(), &failure.explanation) else {
             return None;
         };
         let may_know = |queue: &QueueName| {

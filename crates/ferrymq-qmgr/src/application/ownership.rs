@@ -58,10 +58,7 @@ impl Caller {
         if !is_temporary_topic(topic) || stem.is_some_and(|stem| topic.contains(stem.as_str())) {
             return Ok(());
         }
-        let failure = Failure {
-            reason: ReasonCode::UNKNOWN_OBJECT_NAME,
-            object: Some(topic.to_owned()),
-        };
+        let failure = Failure::of(ReasonCode::UNKNOWN_OBJECT_NAME, &topic);
         Err(failure
             .explained("only the connection that created this temporary topic can subscribe to it"))
     }

@@ -83,7 +83,7 @@ pub(super) fn with_client_id(mut failure: Failure, id: Option<UnitOfWorkId>) -> 
     ];
     // An explained failure is about a field of the call, not about the unit of work.
     if let Some(id) = id.filter(|_| about_unit.contains(&failure.reason))
-        && failure.clone().into_parts().1.is_none()
+        && failure.explanation.is_none()
     {
         failure.object = Some(id.to_string());
     }

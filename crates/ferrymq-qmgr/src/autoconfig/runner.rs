@@ -486,13 +486,13 @@ impl<'a> Runner<'a> {
                             .values()
                             .any(|it| it.reason() == ReasonCode::NODES_TOO_OLD) =>
                 {
-                    Failure {
-                        reason: ReasonCode::NODES_TOO_OLD,
-                        object: Some(
+                    Failure::new(
+                        ReasonCode::NODES_TOO_OLD,
+                        Some(
                             "a command that controls access needs every node; start the others"
                                 .to_owned(),
                         ),
-                    }
+                    )
                 }
                 result => return Ok(result),
             };

@@ -121,9 +121,6 @@ pub(crate) async fn depth(local: &LocalQueueManager, queue: &QueueName) -> Resul
         .await?;
     match queues.get(queue) {
         Some(found) => Ok(found.depth),
-        None => Err(Failure {
-            reason: ReasonCode::UNKNOWN_OBJECT_NAME,
-            object: Some(queue.to_string()),
-        }),
+        None => Err(Failure::of(ReasonCode::UNKNOWN_OBJECT_NAME, &queue)),
     }
 }

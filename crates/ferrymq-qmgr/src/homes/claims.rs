@@ -17,10 +17,7 @@ const CLAIM_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// 2042 for a queue that an application on `member` reads.
 pub(crate) fn input_in_use(key: &HomeKey, member: &QueueManagerName) -> Failure {
-    let failure = Failure {
-        reason: ReasonCode::OBJECT_IN_USE,
-        object: Some(key.name().to_owned()),
-    };
+    let failure = Failure::of(ReasonCode::OBJECT_IN_USE, &key.name());
     failure.explained(&format!(
         "an application on member {member} reads the queue, and exclusive input allows only one; try again when it has closed the queue"
     ))
@@ -142,10 +139,7 @@ impl Homes {
             let text = format!(
                 "the uniform cluster has {max} names with a home; delete unused subscriptions"
             );
-            let failure = Failure {
-                reason: ReasonCode::LIMIT_EXCEEDED,
-                object: Some(key.name().to_owned()),
-            };
+            let failure = Failure::of(ReasonCode::LIMIT_EXCEEDED, &key.name());
             return Err(failure.explained(&text));
         }
         self.set_row(key, None, me, HomeState::Active).await

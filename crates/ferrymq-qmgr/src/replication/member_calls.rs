@@ -43,6 +43,28 @@ fn decoded<R: Message + Default>(answer: Answered) -> Result<R, Failure> {
     R::decode(answer?).map_err(|_| unexpected())
 }
 
+/// Separates the object from the explanation in `AskMemberResponse.detail`.
+const SEPARATOR: char = '\0';
+
+pub(crate) fn failure_detail(failure: Failure) -> Option<String> {
+    let Some(text) = failure.explanation else {
+        return failure.object;
+    };
+    let (object, text) = (
+        failure.object.unwrap_or_default(),
+        text.replace(SEPARATOR, " "),
+    );
+    Some(format!("{object}{SEPARATOR}{text}"))
+}
+
+fn failure_of(reason: ReasonCode, detail: Option<String>) -> Failure {
+    match detail.as_deref().and_then(|it| it.rsplit_once(SEPARATOR)) {
+        Some(("", text)) => Failure::from(reason).explained(text),
+        Some((object, text)) => Failure::of(reason, &object).explained(text),
+        None => Failure::new(reason, detail),
+    }
+}
+
 impl Replication {
     pub(crate) fn answer_members_with(&self, answer: AnswerCall) {
         self.answer_call.get_or_init(|| answer);
@@ -110,12 +132,10 @@ impl Replication {
         };
         Box::pin(async move {
             let answer = timeout(time, Box::pin(self.deliver_call(member, request))).await;
-            answer.ok().flatten().unwrap_or_else(|| {
-                Err(Failure {
-                    reason: ReasonCode::Q_MGR_NOT_AVAILABLE,
-                    object: Some(member.to_string()),
-                })
-            })
+            answer
+                .ok()
+                .flatten()
+                .unwrap_or_else(|| Err(Failure::of(ReasonCode::Q_MGR_NOT_AVAILABLE, &member)))
         })
     }
 
@@ -133,10 +153,7 @@ impl Replication {
         let response = self.call_node(node, request, ask).await?;
         Some(match response.reason {
             0 => Ok(response.body),
-            reason => Err(Failure {
-                reason: ReasonCode::new(reason),
-                object: response.detail,
-            }),
+            reason => Err(failure_of(ReasonCode::new(reason), response.detail)),
         })
     }
 
@@ -177,5 +194,24 @@ impl Replication {
             definitions.queue_managers.get(name).map(|it| it.node)
         };
         node.filter(|node| *node != host.config().node_id())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_explanation_follows_the_object_in_the_detail() {
+        let reason = ReasonCode::Q_FULL;
+        for (failure, detail) in [
+            (Failure::from(reason), None),
+            (Failure::of(reason, &"Q"), Some("Q")),
+            (Failure::from(reason).explained("why"), Some("\0why")),
+            (Failure::of(reason, &"Q").explained("why"), Some("Q\0why")),
+        ] {
+            assert_eq!(failure_detail(failure.clone()).as_deref(), detail);
+            assert_eq!(failure_of(reason, detail.map(str::to_owned)), failure);
+        }
     }
 }

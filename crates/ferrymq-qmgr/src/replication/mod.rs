@@ -32,7 +32,7 @@ use crate::host::Host;
 use crate::queue_managers::QueueManagers;
 
 pub(crate) use failover_wait::TAKEOVER_WAIT;
-pub(crate) use member_calls::{AnswerCall, MEMBER_CALL_BYTES_MAX, MemberCall};
+pub(crate) use member_calls::{AnswerCall, MEMBER_CALL_BYTES_MAX, MemberCall, failure_detail};
 use registry::Order;
 pub(crate) use registry::{Fault, Registry};
 pub(crate) use status::{ReplicaRole, ReplicaStatus, ReplicationStatus};

@@ -232,12 +232,12 @@ fn answer(
     is_known: impl Fn(&str) -> bool,
 ) -> Result<v1::InquireAnswer, Failure> {
     if let Some(unknown) = wanted.iter().find(|name| !is_known(name)) {
-        return Err(Failure {
-            reason: ReasonCode::SELECTOR_ERROR,
-            object: unknown
+        return Err(Failure::new(
+            ReasonCode::SELECTOR_ERROR,
+            unknown
                 .is_ascii()
                 .then(|| unknown.chars().take(48).collect()),
-        });
+        ));
     }
     let lacks = |name: &String| all.iter().all(|(n, _)| n != name);
     let reason = if wanted.iter().any(lacks) {

@@ -22,7 +22,7 @@ use crate::homes::uses::AskUse;
 use crate::moving::calls::{Flush, Prepare};
 use crate::moving::outcomes::{Outcomes, Resolve};
 use crate::queue_managers::APPLY_TIMEOUT;
-use crate::replication::{MEMBER_CALL_BYTES_MAX, MemberCall};
+use crate::replication::{MEMBER_CALL_BYTES_MAX, MemberCall, failure_detail};
 use crate::schema::admin::v1 as pb;
 use crate::schema::admin::v1::uniform_member_server::{UniformMember, UniformMemberServer};
 use crate::services::dlq::pause::PauseCall;
@@ -64,10 +64,7 @@ async fn answer(
     server: &Arc<CommandServer>,
     request: pb::AskMemberRequest,
 ) -> Result<Bytes, Failure> {
-    let absent = || Failure {
-        reason: ReasonCode::Q_MGR_NOT_AVAILABLE,
-        object: Some(request.queue_manager.clone()),
-    };
+    let absent = || Failure::of(ReasonCode::Q_MGR_NOT_AVAILABLE, &request.queue_manager);
     let name = QueueManagerName::new(&request.queue_manager).map_err(|_| absent())?;
     let local = server.queue_managers().local(&name).ok_or_else(absent)?;
     if request.index > 0 {
@@ -139,7 +136,7 @@ impl UniformMember for MemberService {
         let request = self.admit(request).await?;
         let (reason, detail, body) = match answer(&self.0, request).await {
             Ok(body) => (0, None, body),
-            Err(failure) => (failure.reason.get(), failure.object, Bytes::new()),
+            Err(failure) => (failure.reason.get(), failure_detail(failure), Bytes::new()),
         };
         Ok(Response::new(pb::AskMemberResponse {
             reason,

@@ -230,16 +230,15 @@ impl TransmitHandler<'_> {
     }
 
     fn dead_letter_failure(&self, reason: ReasonCode) -> Failure {
-        Failure {
+        Failure::new(
             reason,
-            object: self
-                .catalog
+            self.catalog
                 .qmgr()
                 .attributes
                 .dead_letter_queue_name
                 .as_ref()
                 .map(ToString::to_string),
-        }
+        )
     }
 
     fn dead_letter_fast(

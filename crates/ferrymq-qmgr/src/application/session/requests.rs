@@ -236,10 +236,9 @@ impl Session {
                 let altered = caller
                     .queue_managers
                     .alter(caller.queue_manager_name(), action);
-                altered.await.map_err(|reason| Failure {
-                    reason,
-                    object: Some(name),
-                })
+                altered
+                    .await
+                    .map_err(|reason| Failure::new(reason, Some(name)))
             }
         }
     }

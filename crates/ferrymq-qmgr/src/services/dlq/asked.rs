@@ -130,9 +130,11 @@ pub(super) const fn expiry_of(expiry: pb::MoveExpiry) -> MoveExpiry {
 }
 
 pub(super) fn queue(name: &str) -> Result<QueueName, Failure> {
-    QueueName::new(name).map_err(|_| Failure {
-        reason: ReasonCode::UNKNOWN_OBJECT_NAME,
-        object: Some(name.chars().take(QueueName::LENGTH_MAX).collect()),
+    QueueName::new(name).map_err(|_| {
+        Failure::new(
+            ReasonCode::UNKNOWN_OBJECT_NAME,
+            Some(name.chars().take(QueueName::LENGTH_MAX).collect()),
+        )
     })
 }
 

@@ -43,10 +43,7 @@ pub(super) async fn run(
     // A new dead-letter header in the body would let a later retry put to any queue.
     let known: Vec<_> = retry_destinations(&original.body).collect();
     if let Some(new) = retry_destinations(&edited.body).find(|name| !known.contains(name)) {
-        return Err(Failure {
-            reason: ReasonCode::NOT_AUTHORIZED,
-            object: Some(new.queue.to_string()),
-        });
+        return Err(Failure::of(ReasonCode::NOT_AUTHORIZED, &new.queue));
     }
     let summary = tokio::task::spawn_blocking(move || summarize(&original, &edited));
     operation.edit = summary.await.map_err(|_| unexpected())?;
@@ -54,7 +51,7 @@ pub(super) async fn run(
     let result = page(connection, order, &mut operation).await?;
     if let Some(&(_, reason)) = result.refused.first() {
         let object = Some(operation.refused_by(reason).to_owned()).filter(|name| !name.is_empty());
-        return Err(Failure { reason, object });
+        return Err(Failure::new(reason, object));
     }
     let target = operation
         .targets()

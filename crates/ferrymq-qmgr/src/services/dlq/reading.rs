@@ -35,9 +35,11 @@ pub(crate) async fn load(
     }
     let (id, name) = &item.queue;
     let read = connection.queue_manager().read(*id, item.sequence).await;
-    read.map_err(|text| Failure {
-        reason: ReasonCode::CORRUPT_STORE,
-        object: Some(format!("{name} position {}: {text}", item.sequence)),
+    read.map_err(|text| {
+        Failure::new(
+            ReasonCode::CORRUPT_STORE,
+            Some(format!("{name} position {}: {text}", item.sequence)),
+        )
     })
 }
 
