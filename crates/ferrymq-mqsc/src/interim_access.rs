@@ -21,7 +21,7 @@ use ferrymq_types::{ChannelName, Glob, QueueName};
 
 use crate::admission::{Admission, CHANNEL_LIMITS, serves_applications};
 use crate::export::{Definition, Subject, definitions};
-use crate::partial_plans::TUNING;
+use crate::failure_rule::is_tuning;
 use crate::routes::Place;
 use arrivals::Arrivals;
 pub(crate) use leftovers::{
@@ -388,11 +388,8 @@ pub fn opens_anything(before: &QueueManager, after: &QueueManager) -> bool {
     );
     // The comparison of access judges the security settings.
     let is_harmless = |keyword: &str, value: &AttributeValue| {
-        (matches!(keyword, "GET" | "PUT") && value.as_str() == Some("DISABLED"))
-            || matches!(keyword, "MAXDEPTH" | "MAXHANDS" | "MAXUMSGS")
-            || keyword.ends_with("EV")
+        is_tuning(keyword, value)
             || matches!(keyword, "AUTHREC" | "CHLAUTH" | "CONNAUTH")
-            || TUNING.contains(&keyword)
             || CHANNEL_LIMITS.contains(&keyword)
     };
     let is_new = |new: Definition| {

@@ -32,6 +32,7 @@ mod dumps;
 mod error;
 mod export;
 mod exposure;
+mod failure_rule;
 mod findings;
 mod foreign;
 mod holds;
@@ -40,6 +41,7 @@ mod inserts;
 mod interim_access;
 mod judgement;
 mod kept_commands;
+mod keywords;
 mod lex;
 mod list_text;
 mod own_address;
@@ -84,6 +86,10 @@ pub use display::{
 pub use error::SyntaxError;
 pub use export::{Definition, Subject, definitions, export, export_portable};
 pub use exposure::{exposed_by, newly_exposed};
+pub use failure_rule::{
+    ALREADY_EXISTS, FailureRule, NOT_FOUND, Protection, is_interruption, is_refused_by_rule,
+    may_expose,
+};
 pub use findings::{Finding, FindingKind, findings};
 pub use foreign::{DEFAULT_POLICY, NotReadable, Product, Translated, translate};
 pub use holds::{Diagnosis, Hold, HoldCause};
@@ -91,6 +97,7 @@ pub use inherited_access::inherited_access;
 pub use inserts::fill_inserts;
 pub use interim_access::{InterimAccess, needed_purge, opens_anything};
 pub use judgement::{Judgement, Verdict};
+pub use keywords::{Keyword, keywords};
 pub use list_text::{list_items, list_text};
 pub use own_address::fill_own_address;
 pub use parse::parse;
@@ -98,7 +105,7 @@ pub use partial_plans::stepwise_order;
 pub use plan::{Change, LineRemark, Proposal, plan, propose};
 pub use plan_order::protecting_records;
 pub use redelivery_preview::dead_letter_problem;
-pub use rehearsal::{Rehearsal, ScriptCommand, Unreadable, read_script, read_script_with};
+pub use rehearsal::{Rehearsal, ScriptCommand, Unreadable, read_script, read_script_with, summary};
 pub use replica_display::{ReplicaSummary, display_replicated_status};
 pub use report::{Answer, Report};
 pub use restrictions::Restrictions;
@@ -111,7 +118,7 @@ pub use script_failures::{
     early_grants, ineffective_suspension, may_be_move, may_suspend_access, queue_to_empty,
     resumes_access, sets_partner, treated_as_stopped,
 };
-pub use script_guard::{ScriptGuard, emptied_queue, is_interruption, purged_queue, runs_alone};
+pub use script_guard::{ScriptGuard, emptied_queue, purged_queue, runs_alone};
 pub use secrets::without_secrets;
 pub use short_matches::{lost_access, newly_withheld};
 pub use similar_names::similar_queue;

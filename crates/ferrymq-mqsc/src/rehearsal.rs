@@ -57,14 +57,19 @@ impl ScriptCommand {
     /// As much of it as tells it from others, on one line.
     #[must_use]
     pub fn summary(&self) -> String {
-        let words: Vec<&str> = self.text.split_whitespace().collect();
-        let text = words.join(" ");
-        let mut short: String = text.chars().take(SUMMARY_LENGTH_MAX).collect();
-        if text.chars().nth(SUMMARY_LENGTH_MAX).is_some() {
-            short.push_str("...");
-        }
-        clean(&short)
+        summary(&self.text)
     }
+}
+
+/// The beginning of a command, on one line and without passwords.
+#[must_use]
+pub fn summary(command: &str) -> String {
+    let text = Vec::from_iter(without_secrets(command).0.split_whitespace()).join(" ");
+    let mut short: String = text.chars().take(SUMMARY_LENGTH_MAX).collect();
+    if text.chars().nth(SUMMARY_LENGTH_MAX).is_some() {
+        short.push_str("...");
+    }
+    clean(&short)
 }
 
 /// Why a command cannot be read.

@@ -5,16 +5,7 @@ use std::collections::BTreeSet;
 use ferrymq_objects::OperatorMessage;
 use ferrymq_types::{QueueName, ReasonCode, mqrccf};
 
-use crate::{Answer, Remainder, Statement, may_be_move, parse};
-
-/// Whether a command failed for a cause that is not its own, and may have run.
-#[must_use]
-pub const fn is_interruption(reason: ReasonCode) -> bool {
-    matches!(
-        reason,
-        ReasonCode::NO_QUORUM | ReasonCode::IN_DOUBT | ReasonCode::STOPPING
-    )
-}
+use crate::{Answer, Remainder, Statement, is_interruption, may_be_move, parse};
 
 /// Remembers the failures of a script that later commands must not pass over.
 #[derive(Debug, Default)]

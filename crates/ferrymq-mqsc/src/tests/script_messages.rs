@@ -8,7 +8,9 @@ use proptest::prelude::Rng as _;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 
 use super::interim_access::{reachable, run};
-use crate::{InterimAccess, Rehearsal, Restrictions, ScriptFailures, Statement, parse};
+use crate::{
+    FailureRule, InterimAccess, Rehearsal, Restrictions, ScriptFailures, Statement, parse,
+};
 
 const BASE: &str = "ALTER QMGR AUTHREC(ENABLED);DEFINE CHANNEL(A) CHLTYPE(SVRCONN);\
     DEFINE QLOCAL(SECRET);DEFINE QALIAS(TO) TARGET(SECRET);DEFINE SUB(S) TOPICSTR('s') DEST(SECRET);\
@@ -303,6 +305,7 @@ impl Case {
             Restrictions::new(state.objects(), &self.commands),
             [].into(),
         );
+        let (mut ruled, mut rule) = (self.before.clone(), FailureRule::default());
         for (position, command) in self.commands.iter().enumerate() {
             let statement = parse(command).unwrap();
             let run = |it: &mut World| {
@@ -314,6 +317,17 @@ impl Case {
             };
             run(&mut unguarded).unwrap_or_default();
             failures.update(position);
+            if rule.refusal(command).is_none() {
+                let reason = run(&mut ruled).err().unwrap_or(ReasonCode::NONE);
+                rule.note(command, reason, &[], &self.commands[position + 1..]);
+            }
+            assert_eq!(
+                self.exposed(&ruled),
+                [].into(),
+                "{}\n{:#?}\nat {position}, failing {failing:?}",
+                self.earlier,
+                self.commands
+            );
             if !failures.withheld().contains_key(&position)
                 && let Err(reason) = run(&mut state)
             {
@@ -328,6 +342,11 @@ impl Case {
                 failures.withheld().keys()
             );
         }
+        // Without a failure, both run every command.
+        if failing.iter().all(|it| *it >= self.commands.len()) {
+            assert!(failures.withheld().is_empty() && !rule.has_failed());
+            assert_eq!(ruled.messages, state.messages);
+        }
         !self.exposed(&unguarded).is_empty()
     }
 }
@@ -341,6 +360,7 @@ fn regression_whoever_is_to_lose_a_queue_gets_no_other_messages_from_it() {
         } else {
             accepted += 1;
             let length = case.commands.len();
+            case.run_with_failures([length; 2]);
             for first in 0..length {
                 // Half of the rounds have a second failure.
                 prevented += usize::from(case.run_with_failures([first, round % (2 * length)]));
