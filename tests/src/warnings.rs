@@ -13,7 +13,6 @@ pub const BUSY_MACHINE: &[&str] = &[
     // A peer does not listen yet, or is late.
     "AMQ9202W",
     "AMQ9208W",
-    "FMQ9101W",
     "FMQ9422W",
     // A channel ends at the other side, or begins anew. If an error ended it, the partner logs that.
     "AMQ9535W",

@@ -62,7 +62,7 @@ fn regression_an_import_opens_no_channel_without_its_security() {
                 "ibm",
                 &home.file("a.mqsc", &script),
             ],
-            10,
+            if is_imported { 10 } else { 1 },
         );
         assert_eq!(
             error.contains("nothing is imported"),
@@ -131,12 +131,17 @@ fn regression_an_import_leaves_no_access_after_a_failed_move_in_any_order() {
     let before = dev.check(&["config", "export"], 0).0;
     let import = |script: &[String]| {
         let file = home.file("a.mqsc", script.join("\n"));
-        let (out, error) = dev.check(
-            &["config", "import", "--from=ibm", "--keep-grants", &file],
-            10,
-        );
-        assert_eq!(dev.check(&["config", "export"], 0).0, before, "{out}");
-        error
+        let run = home.run(&[
+            "config",
+            "import",
+            "--from=ibm",
+            "--keep-grants",
+            &file,
+            "--url",
+            &dev.url,
+        ]);
+        assert_eq!(dev.check(&["config", "export"], 0).0, before, "{script:?}");
+        String::from_utf8(run.stderr).unwrap()
     };
     let variants = [("OLD", ""), ("O*", ""), ("OLD", "PURGE"), ("O*", "PURGE")];
     for (removal, (profile, purge)) in (0..3).flat_map(|it| variants.map(|variant| (it, variant))) {
@@ -146,9 +151,6 @@ fn regression_an_import_leaves_no_access_after_a_failed_move_in_any_order() {
             format!("DELETE QLOCAL(OLD) {purge}"),
         ];
         script.insert(removal, format!("DELETE {}", record(profile, group)));
-        // The commands after the failure still run.
-        script.insert(0, "ALTER QLOCAL(PAY) GET(DISABLED)".to_owned());
-        script.push("ALTER QLOCAL(PAY) GET(ENABLED)".to_owned());
         script.push("DEFINE QLOCAL(OLD)".to_owned());
         let last_alone = script
             .iter()
@@ -156,7 +158,7 @@ fn regression_an_import_leaves_no_access_after_a_failed_move_in_any_order() {
             .unwrap();
         assert_eq!(
             import(&script).contains("nothing is imported"),
-            removal + 1 < last_alone,
+            removal < last_alone,
             "{script:?}"
         );
         script.push(format!("SET {} AUTHADD(NONE)", record("PAY", "h")));
@@ -207,29 +209,21 @@ fn regression_an_import_applies_a_grant_with_its_restriction_or_not_at_all() {
     };
     let export = || dev.check(&["config", "export"], 0).0;
     let report = import(script);
-    assert_has(&report, "9 accepted");
-    assert_has(&report, "unsafe state: GROUP(g) has GET on QUEUE(OLD)");
+    assert_has(&report, "3 accepted");
     assert!(!export().contains("GROUP('g')"));
-    let (status, _) = dev.check(
-        &["mqsc", "-e", "DISPLAY CHSTATUS(*) WHERE(STATUS EQ STOPPED)"],
-        0,
-    );
-    assert_eq!(
-        ["(UP)", "(DOWN)", "(SHOP)"].map(|it| status.contains(it)),
-        [false, false, true],
-        "{status}"
-    );
-    dev.define(&[
-        "START CHANNEL(SHOP)",
-        "DELETE CHANNEL(SHOP)",
-        "SET CHLAUTH(SHOP) TYPE(BLOCKUSER) ACTION(REMOVEALL)",
-    ]);
+    assert!(!export().contains("SHOP"));
 
-    // Only the deletion of FULL still fails, which restricts nobody.
-    assert_has(
-        &import(&script.replace("TOQLOCAL(FULL)", "TOQLOCAL(FULL) TYPE(ADD)")),
-        "13 accepted",
+    // The deletion of FULL fails in the plan that opens SHOP.
+    let script = script.replace("TOQLOCAL(FULL)", "TOQLOCAL(FULL) TYPE(ADD)");
+    import(&script);
+    assert!(!export().contains("SHOP"));
+    let file = home.file(
+        "a.mqsc",
+        script
+            .replace("DELETE QLOCAL(FULL)", "")
+            .replace("(UP)", "(UP) IGNSTATE(YES)"),
     );
+    dev.check(&["config", "import", "--from", "ibm", &file], 0);
     for expected in ["USERLIST('eve')", "DESCR('last')"] {
         assert_has(&export(), expected);
     }
@@ -370,22 +364,18 @@ fn messages_are_moved_to_an_empty_queue_or_added_to_others() {
     assert_has(&out, "FMQ8053E: 1 message was moved. 1 could not be moved");
     let out = moved("MOVE QLOCAL(A) TOQLOCAL(NONE)", 10);
     assert_has(&out, "AMQ8147E: FerryMQ object NONE not found.");
-    for (first, cause) in [
-        ("MOVE QLOCAL(A) TOQLOCAL(B)", "TYPE(ADD)"),
-        ("MOVE QLOCAL(A) TOQLOCL(B)", "TOQLOCL"),
+    for (first, import_status) in [
+        ("MOVE QLOCAL(A) TOQLOCAL(B)", 10),
+        ("MOVE QLOCAL(A) TOQLOCL(B)", 1),
     ] {
         let script = home.file(
             "move.mqsc",
             format!("{first}\nCLEAR QLOCAL(A)\nDELETE QLOCAL(A) PURGE"),
         );
-        for command in [
-            ["mqsc", "-f"].as_slice(),
-            &["config", "import", "--from=ibm"],
-        ] {
-            let (out, _) = dev.check(&[command, &[script.as_str()]].concat(), 10);
-            assert_has(&out, cause);
-            assert_eq!(out.matches("FMQ8317E").count(), 2, "{out}");
-        }
+        let (out, _) = dev.check(&["mqsc", "-f", &script], 10);
+        assert_eq!(out.matches("FMQ8317E").count(), 2, "{out}");
+        let (out, _) = dev.check(&["config", "import", "--from=ibm", &script], import_status);
+        assert_has(&out, "2 not run");
     }
     for body in ["1", "2", "3"] {
         assert_eq!(dev.check(&["get", "B"], 0).0, body);

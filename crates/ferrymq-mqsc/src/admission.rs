@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_authority::{REST_PROFILE, blocks_partners_of, check_user};
+use ferrymq_authority::{REST_PROFILE, check_user};
 use ferrymq_objects::{
     ChannelRule, CheckClient, ConnectionAuthentication, Enabled, QueueManager, UserSource,
 };
@@ -32,29 +32,6 @@ pub(crate) struct Admission {
 
 impl Admission {
     pub(crate) fn of(objects: &QueueManager, name: &ChannelName) -> Option<Self> {
-        Self::with_rules(objects, name, |_| true)
-    }
-
-    /// Without the mappings that a `later` state has removed, and whose partners it blocks.
-    pub(crate) fn without_blocked(
-        objects: &QueueManager,
-        name: &ChannelName,
-        later: &QueueManager,
-    ) -> Option<Self> {
-        Self::with_rules(objects, name, |rule| {
-            let mut remaining = later.channel_rules.get(&rule.profile).into_iter().flatten();
-            !rule.rule_type.is_map()
-                || later.attributes.channel_authentication != Enabled::Yes
-                || remaining.any(|it| it.is_same(rule))
-                || !blocks_partners_of(later, name.as_str(), rule)
-        })
-    }
-
-    fn with_rules(
-        objects: &QueueManager,
-        name: &ChannelName,
-        counts: impl Fn(&ChannelRule) -> bool,
-    ) -> Option<Self> {
         let (channel, mut found) = (objects.channels.get(name), Self::default());
         // The REST API has records, but no channel.
         if channel.is_none() && name.as_str() != REST_PROFILE {
@@ -92,7 +69,7 @@ impl Admission {
             let takes_patterns = channel.is_some() || !rule.addresses.is_empty();
             let applies = rule.profile == name.as_str()
                 || (takes_patterns && Glob::Asterisk.matches(&rule.profile, name.as_str()));
-            if is_enabled && !rule.warn && applies && counts(rule) {
+            if is_enabled && !rule.warn && applies {
                 found.add_rule(objects, name, rule);
             }
         }
@@ -129,7 +106,7 @@ impl Admission {
         self.takes_calls
     }
 
-    pub(crate) fn has_limits_of(&self, other: &Self) -> bool {
+    fn has_limits_of(&self, other: &Self) -> bool {
         self.limits.is_superset(&other.limits)
     }
 

@@ -24,6 +24,23 @@ pub(crate) fn skipped_template(name: &str) -> Option<OperatorMessage> {
     })
 }
 
+/// What replaces an unsupported command that is usual in scripts for IBM MQ, or why it can be removed.
+pub(crate) fn remedy(what: &str) -> Option<&'static str> {
+    Some(match what.split_once(' ')? {
+        ("START" | "STOP", "SERVICE") => "Run the program as a service of the operating system.",
+        ("START" | "STOP", "CHINIT" | "CMDSERV") => {
+            "It is part of the queue manager, so remove this command."
+        }
+        ("START" | "STOP", "QMGR") => "Start or stop its node instead.",
+        ("REFRESH", "QMGR") => "Changes apply at once, so remove this command.",
+        ("RESET", "QMGR") => "The node manages its journal and statistics, so remove this command.",
+        (verb, _) if crate::words::verb(verb).is_some() => {
+            "Nothing replaces it, so remove this command."
+        }
+        _ => return None,
+    })
+}
+
 /// `CLCHNAME(' ')`, which dumps write for model queues too.
 pub(crate) fn is_blank_filler(kind: ObjectKind, clause: &Clause) -> bool {
     kind == ObjectKind::ModelQueue

@@ -205,10 +205,13 @@ pub fn definitions(queue_manager: &QueueManager) -> Vec<Definition> {
     all
 }
 
-/// The command version of release 0.2.0, whose `config diff` and `config apply` parse the export.
-const READER_VERSION: u32 = 12;
+/// The command version of the previous release, whose `config diff` and `config apply` parse the export during a rolling upgrade.
+const READER_VERSION: u32 = 13;
 
-/// The keywords that release 0.2.0 knows, and the newer ones that some definition sets to other than their default.
+/// An exported file of some release omits the defaults of attributes that are newer than this command version.
+const OLDEST_READER_VERSION: u32 = 12;
+
+/// The keywords that the previous release knows, and the newer ones that some definition sets to other than their default.
 pub(crate) fn exported_keywords(all: &[Definition]) -> BTreeSet<&str> {
     let mut keywords = BTreeSet::new();
     for definition in all {
@@ -253,7 +256,7 @@ pub(crate) fn with_omitted_defaults(statement: &Statement, built_in: &[Definitio
         .collect();
     if omitted
         .iter()
-        .all(|(k, v)| ObjectKind::is_default_newer_than(of_kind, k, v, READER_VERSION))
+        .all(|(k, v)| ObjectKind::is_default_newer_than(of_kind, k, v, OLDEST_READER_VERSION))
     {
         let complete = named.iter().chain(omitted);
         *named = complete.map(|(k, v)| (k.to_owned(), v.clone())).collect();
@@ -264,7 +267,7 @@ pub(crate) fn with_omitted_defaults(statement: &Statement, built_in: &[Definitio
 /// Every definition, a command each. Applied to a queue manager that has nothing else, it exports the same lines.
 ///
 /// Every attribute is named, so that it does not matter what the default objects say where it is applied. What cannot be set, such as
-/// `ALTDATE`, is not there, and neither are dynamic queues and passwords. An attribute that release 0.2.0 lacks is named once a definition uses it.
+/// `ALTDATE`, is not there, and neither are dynamic queues and passwords. An attribute that the previous release lacks is named once a definition uses it.
 ///
 /// Source: IBM MQ, `dmpmqcfg`: one attribute a line, three blanks in, ` +` at its end.
 #[must_use]

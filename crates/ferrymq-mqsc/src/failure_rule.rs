@@ -73,7 +73,8 @@ pub const ALREADY_EXISTS: [ReasonCode; 3] = [
     mqrccf::CHLAUTH_ALREADY_EXISTS,
 ];
 
-const OTHER_TYPE: [ReasonCode; 3] = [
+/// The reasons of a command that finds an object of another type.
+pub const OTHER_TYPE: [ReasonCode; 3] = [
     ReasonCode::OBJECT_TYPE_ERROR,
     mqrccf::OBJECT_WRONG_TYPE,
     mqrccf::WRONG_CHANNEL_TYPE,
@@ -82,7 +83,7 @@ const OTHER_TYPE: [ReasonCode; 3] = [
 /// How a command keeps messages from readers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Protection {
-    /// It sets a record, an access attribute or a route. The definitions alone tell whether it will fail.
+    /// It sets a record, an access attribute or a route, or it cannot be read. The definitions alone tell whether it will fail.
     Restriction,
     /// It moves, clears, deletes or stops. Its result also depends on messages and connections.
     Removal,
@@ -115,7 +116,13 @@ impl Protection {
         }
         let removes = has(&["CLEAR", "DELETE", "MOVE", "PURGE", "STOP"]) && has(REMOVABLE);
         if removes || has(&["TOQLOCAL"]) {
-            return Some(Self::Removal);
+            let can_run =
+                parse(command).is_ok_and(|it| !matches!(it, Statement::NotSupported { .. }));
+            return Some(if can_run {
+                Self::Removal
+            } else {
+                Self::Restriction
+            });
         }
         let suspends = values("GET").any(|it| it != "ENABLED")
             || values("MAXINST").any(|it| it == "0")
@@ -175,7 +182,10 @@ fn is_usual<T: AsRef<str>>(
         is_expected_to_be_absent(name.as_str())
     } else if let Statement::MoveQueue { from, .. } = statement {
         let is_about_source = |line: &String| line.contains(&format!(" object {from} "));
-        lines.first().is_some_and(is_about_source) && is_expected_to_be_absent(from.as_str())
+        let has_empty_source = has_id(lines, "FMQ8339I");
+        has_empty_source
+            || (lines.first().is_some_and(is_about_source)
+                && is_expected_to_be_absent(from.as_str()))
     } else {
         is_absent || ALREADY_EXISTS.contains(&reason)
     }

@@ -1,8 +1,6 @@
 //! Finds access that the definitions give in the middle of a script, but neither before nor after it.
 
-mod after_failure;
 mod arrivals;
-mod leftovers;
 mod object_rights;
 mod readers;
 mod senders;
@@ -19,17 +17,13 @@ use ferrymq_objects::{
 };
 use ferrymq_types::{ChannelName, Glob, QueueName};
 
-use crate::admission::{Admission, CHANNEL_LIMITS, serves_applications};
+use crate::admission::{Admission, CHANNEL_LIMITS};
 use crate::export::{Definition, Subject, definitions};
 use crate::failure_rule::is_tuning;
 use crate::routes::Place;
 use arrivals::Arrivals;
-pub(crate) use leftovers::{
-    admits_more_callers, failure_traffic, follows_dead_letter_rules, inhibitions,
-    lifted_inhibitions,
-};
 use readers::{Outlets, queue_name};
-pub use unpurged::needed_purge;
+pub use unpurged::{gains_reader, needed_purge};
 
 /// Follows the states of a script that take effect separately.
 #[derive(Debug, Clone)]
@@ -38,10 +32,9 @@ pub struct InterimAccess<'a> {
     after: &'a QueueManager,
     channels: Differences,
     objects: Differences,
-    senders: Findings,
+    /// The channels that could send to an unintended partner.
+    senders: BTreeSet<String>,
     arrivals: Arrivals<'a>,
-    /// After a failure, those of the whole script as it was intended.
-    expected: Option<&'a Arrivals<'a>>,
     outlets: Outlets,
     /// The sources and targets of all moves of the script.
     planned_moves: &'a [(QueueName, QueueName)],
@@ -49,58 +42,39 @@ pub struct InterimAccess<'a> {
     generic: BTreeSet<AuthorityProfile>,
     /// Whether authority records decided in the previous state. The first record can change that for all objects.
     records_decided: Option<bool>,
-    /// See [`Self::after_failure`].
-    is_after_failure: bool,
-    /// After a failure, the authorities that the first and the last state have, but not the current one.
-    lost: Findings,
 }
 
 /// What the current state opens more widely than the first or the last, by the descriptions of objects.
 #[derive(Debug, Clone, Default)]
 struct Differences {
-    than_before: Findings,
+    than_before: BTreeSet<String>,
     than_after: BTreeSet<String>,
-    than_both: Findings,
-}
-
-/// `None` for the partners of a channel.
-type Access = Option<(Entity, Authority)>;
-
-/// Differences in access by object, each with the step since which it exists.
-#[derive(Debug, Clone, Default)]
-struct Findings(BTreeMap<String, BTreeMap<Access, usize>>);
-
-impl Findings {
-    fn set(&mut self, subject: &str, found: impl IntoIterator<Item = Access>, step: usize) {
-        let old = self.0.remove(subject).unwrap_or_default();
-        let new = BTreeMap::from_iter(found.into_iter().map(|access| {
-            let since = old.get(&access).copied().unwrap_or(step);
-            (access, since)
-        }));
-        if !new.is_empty() {
-            self.0.insert(subject.to_owned(), new);
-        }
-    }
-
-    fn since(&self, first: usize) -> impl Iterator<Item = (&String, &Access, usize)> {
-        self.0
-            .iter()
-            .flat_map(|(subject, found)| {
-                found
-                    .iter()
-                    .map(move |(access, step)| (subject, access, *step))
-            })
-            .filter(move |(_, _, step)| *step >= first)
-    }
+    /// Each with a description of the access.
+    than_both: BTreeMap<String, String>,
 }
 
 impl Differences {
-    fn set_unrestricted(&mut self, subject: String, is_wider: bool) {
-        if is_wider {
-            self.than_after.insert(subject);
-        } else {
-            self.than_after.remove(&subject);
-        }
+    fn set(
+        &mut self,
+        subject: String,
+        than_before: bool,
+        than_after: bool,
+        excess: Option<String>,
+    ) {
+        mark(&mut self.than_before, &subject, than_before);
+        mark(&mut self.than_after, &subject, than_after);
+        match excess {
+            Some(access) => self.than_both.insert(subject, access),
+            None => self.than_both.remove(&subject),
+        };
+    }
+}
+
+fn mark(subjects: &mut BTreeSet<String>, subject: &str, is_member: bool) {
+    if is_member {
+        subjects.insert(subject.to_owned());
+    } else {
+        subjects.remove(subject);
     }
 }
 
@@ -113,15 +87,12 @@ impl<'a> InterimAccess<'a> {
             after,
             channels: Differences::default(),
             objects: Differences::default(),
-            senders: Findings::default(),
+            senders: BTreeSet::new(),
             arrivals: Arrivals::new(before),
             outlets: Outlets::new([before, after]),
-            expected: None,
             planned_moves: &[],
             generic: BTreeSet::new(),
             records_decided: None,
-            is_after_failure: false,
-            lost: Findings::default(),
         }
     }
 
@@ -142,14 +113,12 @@ impl<'a> InterimAccess<'a> {
     /// # Errors
     /// What it may expose.
     pub fn check(&mut self, state: &QueueManager, changed: &[DefinitionKey]) -> Result<(), String> {
-        self.follow(0, state, changed);
-        self.exposures_since(0)
-            .next()
-            .map_or(Ok(()), |(_, it)| Err(it))
+        self.follow(state, changed);
+        self.exposure().map_or(Ok(()), Err)
     }
 
-    /// Takes the next state, which may be unsafe, and a number for the step that has led to it.
-    pub(crate) fn follow(&mut self, step: usize, state: &QueueManager, changed: &[DefinitionKey]) {
+    /// Takes the next state, which may be unsafe.
+    fn follow(&mut self, state: &QueueManager, changed: &[DefinitionKey]) {
         let mut keys = BTreeSet::from_iter(changed.iter().cloned());
         for key in changed {
             self.outlets.note(state, key);
@@ -184,41 +153,31 @@ impl<'a> InterimAccess<'a> {
         self.generic
             .extend(patterns.filter_map(|(kind, name)| AuthorityProfile::new(*kind, name)));
         for name in channels {
-            self.compare_partners(step, state, &name);
+            self.compare_partners(state, &name);
         }
         for object in objects {
-            self.compare_rights(step, state, &object);
+            self.compare_rights(state, &object);
         }
     }
 
-    /// What the current state may expose, each with the step that has opened it, from the `first` step on.
-    pub(crate) fn exposures_since(&self, first: usize) -> impl Iterator<Item = (usize, String)> {
-        let pairs = [
-            (&self.channels, &self.objects),
-            (&self.objects, &self.channels),
-        ];
-        let direct = pairs
-            .into_iter()
-            .flat_map(move |(it, _)| it.than_both.since(first));
+    /// What the current state may expose.
+    fn exposure(&self) -> Option<String> {
+        let (channels, objects) = (&self.channels, &self.objects);
+        let mut direct = channels
+            .than_both
+            .values()
+            .chain(objects.than_both.values());
         // A caller needs both a channel and an authority.
-        let combined = pairs.into_iter().filter_map(move |(opened, other)| {
-            let unrestricted = other.than_after.first()?;
-            Some(
-                opened
-                    .than_before
-                    .since(first)
-                    .map(move |(opened, _, step)| {
-                        (
-                            step,
-                            format!("{opened} is opened before {unrestricted} is restricted"),
-                        )
-                    }),
-            )
-        });
+        let combined = |opened: &Differences, other: &Differences| {
+            let (opened, other) = opened.than_before.first().zip(other.than_after.first())?;
+            Some(format!("{opened} is opened before {other} is restricted"))
+        };
         direct
-            .map(|(subject, gain, step)| (step, describe_gain(subject, gain)))
-            .chain(combined.flatten())
-            .chain(self.sender_exposures(first))
+            .next()
+            .cloned()
+            .or_else(|| combined(channels, objects))
+            .or_else(|| combined(objects, channels))
+            .or_else(|| self.sender_exposure())
     }
 
     fn concerned(
@@ -330,52 +289,28 @@ impl<'a> InterimAccess<'a> {
         }
     }
 
-    fn compare_partners(&mut self, step: usize, state: &QueueManager, name: &ChannelName) {
-        let [mut before, now, after] =
+    fn compare_partners(&mut self, state: &QueueManager, name: &ChannelName) {
+        let [before, now, after] =
             [self.before, state, self.after].map(|it| Admission::of(it, name));
-        // The partners of a channel that could not be deleted may still lose their records.
-        if self.is_after_failure && now.is_some() && after.is_none() {
-            before = Admission::without_blocked(self.before, name, state);
-        }
         // A sender that is to be deleted admits nobody, and has no restriction to come.
         let now = now.filter(|it| it.takes_calls() || after.is_some());
         let [than_before, than_after] = [before, after].map(|other| {
             now.as_ref()
                 .is_some_and(|now| !other.is_some_and(|it| now.is_within(&it)))
         });
-        let admits = now.is_some_and(|it| it.takes_calls())
-            && (!self.is_after_failure || serves_applications(state, name));
+        let admits = now.is_some_and(|it| it.takes_calls());
         let subject = format!("channel {name}");
-        self.senders.set(
-            &subject,
-            self.sends_too_much(state, name).then_some(None),
-            step,
-        );
-        let found = &mut self.channels;
-        found
-            .than_both
-            .set(&subject, (than_before && than_after).then_some(None), step);
-        found
-            .than_before
-            .set(&subject, (admits && than_before).then_some(None), step);
-        found.set_unrestricted(subject, admits && than_after);
+        let sends_too_much = self.sends_too_much(state, name);
+        mark(&mut self.senders, &subject, sends_too_much);
+        let excess =
+            (than_before && than_after).then(|| format!("{subject} lacks its final restrictions"));
+        self.channels
+            .set(subject, admits && than_before, admits && than_after, excess);
     }
 }
 
-pub(crate) fn reads(right: Authority) -> bool {
+fn reads(right: Authority) -> bool {
     matches!(right.type_word(), "BROWSE" | "GET" | "SUB")
-}
-
-fn describe_gain(subject: &str, gain: &Access) -> String {
-    match gain {
-        Some((entity, right)) => format!(
-            "{}({}) has {} on {subject}",
-            entity.type_word(),
-            entity.name(),
-            right.type_word()
-        ),
-        None => format!("{subject} lacks its final restrictions"),
-    }
 }
 
 /// Whether `after` may admit more callers than `before`, or has new places or routes for messages.

@@ -1,8 +1,11 @@
 //! What would become of each command of a script that was written for another queue manager.
 
 use ferrymq_objects::NoEffect;
+use ferrymq_types::{ReasonCode, mqrccf};
 
-use crate::dumps::skipped_template;
+use crate::authentication::authentication_warning;
+use crate::dumps::{remedy, skipped_template};
+use crate::failure_rule::NOT_FOUND;
 use crate::rehearsal::{Rehearsal, ScriptCommand};
 use crate::remarks::consequence;
 use crate::statement::Statement;
@@ -52,6 +55,22 @@ pub struct Judgement {
     pub remarks: Vec<String>,
 }
 
+/// Whether an import or a startup script passes over a command that fails with `reason`: a `DISPLAY` that finds nothing, or the start of
+/// a listener or service, which FerryMQ only stores.
+#[must_use]
+pub fn is_ignorable(statement: &Statement, reason: ReasonCode) -> bool {
+    if let Statement::NotSupported { what } = statement {
+        matches!(what.as_str(), "START SERVICE" | "STOP SERVICE")
+    } else if let Statement::StartListener { .. } = statement {
+        reason == mqrccf::COMMAND_FAILED
+    } else {
+        matches!(
+            statement,
+            Statement::Display(_) | Statement::DisplayAuthorities(_)
+        ) && NOT_FOUND.contains(&reason)
+    }
+}
+
 impl Rehearsal {
     /// Judges a command and, if it changes definitions, changes them.
     pub fn judge(&mut self, command: &ScriptCommand) -> Judgement {
@@ -61,11 +80,21 @@ impl Rehearsal {
             remarks,
         };
         let statement = match &command.statement {
-            Ok(Statement::NotSupported { what }) => {
-                return match skipped_template(what) {
-                    Some(warning) => judged(command.line, Verdict::Ignored, vec![warning.text]),
-                    None => judged(command.line, Verdict::Unsupported, vec![what.clone()]),
+            Ok(statement @ Statement::NotSupported { what }) => {
+                if let Some(warning) = skipped_template(what) {
+                    return judged(command.line, Verdict::Ignored, vec![warning.text]);
+                }
+                let verdict = if is_ignorable(statement, mqrccf::COMMAND_FAILED) {
+                    Verdict::Ignored
+                } else {
+                    Verdict::Unsupported
                 };
+                let remarks = std::iter::once(what.as_str()).chain(remedy(what));
+                return judged(command.line, verdict, remarks.map(str::to_owned).collect());
+            }
+            Ok(Statement::StartListener { .. }) => {
+                let why = "a node listens on listen.mq of its configuration";
+                return judged(command.line, Verdict::Ignored, vec![why.to_owned()]);
             }
             Ok(statement) => statement,
             Err(unreadable) => {
@@ -73,13 +102,14 @@ impl Rehearsal {
                 return judged(unreadable.line, Verdict::Wrong, why);
             }
         };
-        if let Err(answer) = statement.check_against(self.queue_manager()) {
+        if let Err(answer) = self.attempt(statement) {
             return judged(command.line, Verdict::Wrong, answer.lines);
         }
-        if let Some(action) = statement.action()
-            && let Err(error) = self.apply(action)
+        let action = statement.action();
+        if let Some(warning) =
+            action.and_then(|it| authentication_warning(self.queue_manager(), &it))
         {
-            return judged(command.line, Verdict::Wrong, vec![error.message().text]);
+            return judged(command.line, Verdict::Unsupported, vec![warning.text]);
         }
         let verdict = if statement.is_in_vain() {
             Verdict::Ignored

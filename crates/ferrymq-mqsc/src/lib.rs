@@ -15,6 +15,7 @@
 mod access_text;
 mod admission;
 mod application_display;
+mod authentication;
 mod authority_commands;
 mod automatic_queues;
 mod builder;
@@ -44,26 +45,24 @@ mod kept_commands;
 mod keywords;
 mod lex;
 mod list_text;
+mod missing_restrictions;
 mod own_address;
 mod parse;
-mod partial_plans;
 mod plan;
-mod plan_order;
 mod redelivery_preview;
 mod rehearsal;
 mod remarks;
 mod replica_display;
 mod report;
-mod restrictions;
 mod risks;
 mod routes;
+mod run_order;
 mod runtime_display;
 mod script;
-mod script_failures;
-mod script_guard;
 mod secrets;
 mod short_matches;
 mod similar_names;
+mod stages;
 mod statement;
 mod statement_text;
 mod status;
@@ -77,6 +76,7 @@ mod words;
 pub use application_display::{
     ApplicationInstance, ApplicationMember, ApplicationStatus, display_applications,
 };
+pub use authentication::{authentication_warning, sets_authentication};
 pub use automatic_queues::exclusive_model_problem;
 pub use builder::{Command, InvalidCommand};
 pub use completion::{Candidate, Completion, complete};
@@ -87,41 +87,35 @@ pub use error::SyntaxError;
 pub use export::{Definition, Subject, definitions, export, export_portable};
 pub use exposure::{exposed_by, newly_exposed};
 pub use failure_rule::{
-    ALREADY_EXISTS, FailureRule, NOT_FOUND, Protection, is_interruption, is_refused_by_rule,
-    may_expose,
+    ALREADY_EXISTS, FailureRule, NOT_FOUND, OTHER_TYPE, Protection, is_interruption,
+    is_refused_by_rule, may_expose,
 };
 pub use findings::{Finding, FindingKind, findings};
 pub use foreign::{DEFAULT_POLICY, NotReadable, Product, Translated, translate};
 pub use holds::{Diagnosis, Hold, HoldCause};
 pub use inherited_access::inherited_access;
 pub use inserts::fill_inserts;
-pub use interim_access::{InterimAccess, needed_purge, opens_anything};
-pub use judgement::{Judgement, Verdict};
+pub use interim_access::{InterimAccess, gains_reader, needed_purge, opens_anything};
+pub use judgement::{Judgement, Verdict, is_ignorable};
 pub use keywords::{Keyword, keywords};
 pub use list_text::{list_items, list_text};
+pub use missing_restrictions::{lacks_restriction, may_end_at};
 pub use own_address::fill_own_address;
 pub use parse::parse;
-pub use partial_plans::stepwise_order;
-pub use plan::{Change, LineRemark, Proposal, plan, propose};
-pub use plan_order::protecting_records;
+pub use plan::{Change, LineRemark, Proposal, plan, propose, protecting_records};
 pub use redelivery_preview::dead_letter_problem;
 pub use rehearsal::{Rehearsal, ScriptCommand, Unreadable, read_script, read_script_with, summary};
 pub use replica_display::{ReplicaSummary, display_replicated_status};
 pub use report::{Answer, Report};
-pub use restrictions::Restrictions;
 pub use risks::{refused_publications, risks};
-pub use routes::{is_local, moves_to};
+pub use routes::is_local;
+pub use run_order::RunOrder;
 pub use runtime_display::listener_port;
 pub use script::{COMMAND_LENGTH_MAX, FedLine, LINE_LENGTH_MAX, Place, ScriptError, ScriptReader};
-pub use script_failures::{
-    EarlyGrant, Remainder, RunOrder, RunningScript, ScriptFailures, Suspensions, UncheckedScript,
-    early_grants, ineffective_suspension, may_be_move, may_suspend_access, queue_to_empty,
-    resumes_access, sets_partner, treated_as_stopped,
-};
-pub use script_guard::{ScriptGuard, emptied_queue, purged_queue, runs_alone};
 pub use secrets::without_secrets;
 pub use short_matches::{lost_access, newly_withheld};
 pub use similar_names::similar_queue;
+pub use stages::{emptied_queue, purged_queue, queue_to_empty, runs_alone};
 pub use statement::{
     AuthorityQuery, ChannelCheck, ClusterNames, Display, DisplayNoun, Filter, FilterValue,
     MemberName, Operator, Pattern, Requested, ResolveAction, RightsQuery, Statement, StatusView,

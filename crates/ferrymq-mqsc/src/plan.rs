@@ -1,5 +1,7 @@
 //! What has to change so that the definitions of a queue manager become others, such as those of a script.
 
+mod order;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use ferrymq_objects::{
@@ -13,9 +15,9 @@ use crate::dumps::skipped_template;
 use crate::export::{
     Attribute, Definition, Subject, definitions, exported_keywords, with_omitted_defaults, words,
 };
-use crate::plan_order::ordered;
 use crate::rehearsal::{Rehearsal, ScriptCommand};
 use crate::statement::Statement;
+pub use order::protecting_records;
 
 /// A change of one definition.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,12 +36,10 @@ pub enum Change {
 }
 
 /// The changes that give `from` the definitions of `to`, in an order in which they can be made.
-///
-/// Security records are set before the objects that they protect, and removed after them.
 #[must_use]
 pub fn plan(from: &QueueManager, to: &QueueManager) -> Vec<Change> {
     let (before, after) = (definitions(from), definitions(to));
-    // A node of release 0.2.0 cannot parse the others.
+    // During a rolling upgrade, a node of the previous release cannot parse the others.
     let keywords = exported_keywords(&before)
         .into_iter()
         .chain(exported_keywords(&after));
@@ -70,7 +70,8 @@ pub fn plan(from: &QueueManager, to: &QueueManager) -> Vec<Change> {
             }
         }
     }
-    ordered(from, changes)
+    changes.sort_by_key(order::Stage::of);
+    changes
 }
 
 /// The same for both forms of a queue's name.
@@ -207,7 +208,7 @@ impl Change {
     }
 
     /// A definition omits a blank `UNICLUS`.
-    pub(crate) fn leaves_uniform_cluster(&self) -> bool {
+    fn leaves_uniform_cluster(&self) -> bool {
         let is_member = |it: &Definition| it.attributes.get(UNICLUS).is_some();
         matches!(self, Self::Alter { from, to } if is_member(from) && !is_member(to))
     }

@@ -2,12 +2,8 @@
 
 use std::sync::Arc;
 
-use ferrymq_objects::{
-    Action, Applied, Command, CommandError, Definitions, QueueManager, RuleChange, UNICLUS,
-};
-use ferrymq_types::{
-    ChannelName, QueueManagerId, QueueManagerName, QueueName, ReasonCode, Timestamp,
-};
+use ferrymq_objects::{Action, Applied, Command, CommandError, Definitions, QueueManager, UNICLUS};
+use ferrymq_types::{QueueManagerId, QueueManagerName, Timestamp};
 
 use crate::display::clean;
 use crate::export::is_of_installation;
@@ -52,6 +48,13 @@ impl ScriptCommand {
         } else {
             statement.to_string()
         })
+    }
+
+    /// The text to run. That of an unreadable command is unreadable too, even if hiding a password has mended it.
+    #[must_use]
+    pub fn text_to_run(&self) -> String {
+        let unreadable = || parse(&self.text).is_err().then(|| self.text.clone());
+        self.runnable_text().or_else(unreadable).unwrap_or_default()
     }
 
     /// As much of it as tells it from others, on one line.
@@ -225,42 +228,25 @@ impl Rehearsal {
         new
     }
 
-    /// Applies a command if it is valid. Returns the reason that a node would give, as far as the definitions decide it.
-    pub fn attempt(&mut self, statement: &Statement) -> ReasonCode {
+    /// Applies a command if it is valid.
+    ///
+    /// # Errors
+    /// The answer that a node would give, as far as the definitions decide it.
+    pub fn attempt(&mut self, statement: &Statement) -> Result<(), Box<Answer>> {
         if let Statement::NotSupported { what } = statement {
-            Answer::not_supported(what).reason
-        } else if let Err(answer) = statement.check_against(self.queue_manager()) {
-            answer.reason
-        } else {
-            statement
-                .action()
-                .and_then(|it| self.apply(it).err())
-                .map_or(ReasonCode::NONE, |it| it.reason())
+            let answer = Answer::not_supported(what);
+            return if answer.is_done() {
+                Ok(())
+            } else {
+                Err(answer.into())
+            };
         }
-    }
-
-    /// As [`Self::make_true`], but also replaces a mapping record, or a queue or channel of another type.
-    pub(crate) fn force(&mut self, mut statement: Statement) {
-        let unchanged = self.clone();
-        if let Statement::SetChannelRule {
-            rule_type,
-            change: change @ RuleChange::Add,
-            ..
-        } = &mut statement
-            && rule_type.is_map()
-        {
-            *change = RuleChange::Replace;
-        }
-        if let Statement::Define { kind, name, .. } = &statement {
-            if let Some(name) = QueueName::new(name).ok().filter(|_| kind.is_queue()) {
-                self.change(|it| drop(it.queues.remove(&name)));
+        statement.check_against(self.queue_manager())?;
+        match statement.action().map(|it| self.apply(it)) {
+            Some(Err(error)) if !statement.ignores(error.reason()) => {
+                Err(Answer::refused(&error).into())
             }
-            if let Some(name) = ChannelName::new(name).ok().filter(|_| kind.is_channel()) {
-                self.change(|it| drop(it.channels.remove(&name)));
-            }
-        }
-        if self.make_true(&statement).is_err() {
-            *self = unchanged;
+            Some(_) | None => Ok(()),
         }
     }
 

@@ -294,7 +294,8 @@ impl Answer {
         if let Some(warning) = crate::dumps::skipped_template(what) {
             return Self::message(&warning, ReasonCode::NONE);
         }
-        let text = format!("{what} is not supported by this version of FerryMQ.");
+        let mut text = format!("{what} is not supported by this version of FerryMQ.");
+        text.extend(crate::dumps::remedy(what).map(|it| format!(" {it}")));
         Self::with_reason("AMQ8999E", text, mqrccf::COMMAND_FAILED)
     }
 
@@ -338,6 +339,10 @@ impl Answer {
                 DisplayNoun::ChannelStatus { .. } => mqrccf::CHL_STATUS_NOT_FOUND,
                 DisplayNoun::ChannelRule { .. } => mqrccf::CHLAUTH_NOT_FOUND,
                 DisplayNoun::SubscriptionStatus => ReasonCode::NO_SUBSCRIPTION,
+                DisplayNoun::Connection | DisplayNoun::ConnectionHandles => {
+                    let text = "No connection matches.".to_owned();
+                    return Self::with_reason("AMQ8461E", text, ReasonCode::UNKNOWN_OBJECT_NAME);
+                }
                 DisplayNoun::Queue { .. }
                 | DisplayNoun::ClusterQueue { .. }
                 | DisplayNoun::ClusterQueueManager
@@ -349,8 +354,6 @@ impl Answer {
                 | DisplayNoun::QueueManager
                 | DisplayNoun::TopicStatus { .. }
                 | DisplayNoun::QueueManagerStatus
-                | DisplayNoun::Connection
-                | DisplayNoun::ConnectionHandles
                 | DisplayNoun::ListenerStatus
                 | DisplayNoun::QueueHandles
                 | DisplayNoun::QueueStatus => ReasonCode::UNKNOWN_OBJECT_NAME,

@@ -10,8 +10,6 @@ use ferrymq_objects::{
 };
 use ferrymq_types::{ChannelName, ObjectName, QueueManagerName, QueueName};
 
-use crate::{Rehearsal, Statement};
-
 /// Whether applications can use the queue's name as that of a queue manager.
 pub(crate) fn leads_to_queue_manager(queue: &Queue) -> bool {
     match queue {
@@ -200,20 +198,7 @@ pub fn is_local(objects: &QueueManager, name: &QueueName) -> bool {
     matches!(objects.queues.get(name), Some(Queue::Local(_)))
 }
 
-/// Whether a `MOVE` of the script takes messages to `queue`, by any route.
-pub fn moves_to<'a>(
-    mut state: Rehearsal,
-    script: impl IntoIterator<Item = &'a Statement>,
-    queue: &QueueName,
-) -> bool {
-    script.into_iter().any(|statement| {
-        drop(statement.action().map(|it| state.apply(it)));
-        let objects = state.queue_manager();
-        matches!(statement, Statement::MoveQueue { to, .. } if Route::of(objects, to).places(objects).contains(&Place::Queue(queue.clone())))
-    })
-}
-
-pub(crate) fn usage(objects: &QueueManager, queue: &QueueName) -> Option<Usage> {
+fn usage(objects: &QueueManager, queue: &QueueName) -> Option<Usage> {
     let Queue::Local(local) = objects.queues.get(queue)? else {
         return None;
     };

@@ -6,7 +6,9 @@ use ferrymq_objects::{
     Action, AttributeSpec, Attributes, AuthorityChange, AuthorityObject, AuthorityProfile,
     ChannelRuleType, DeleteKind, Entity, KeptKind, ObjectKind, RuleChange,
 };
-use ferrymq_types::{ChannelName, ClusterName, QueueManagerName, QueueName, UnitOfWorkId};
+use ferrymq_types::{
+    ChannelName, ClusterName, QueueManagerName, QueueName, ReasonCode, UnitOfWorkId, mqrccf,
+};
 
 /// An MQSC command.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -574,6 +576,21 @@ pub enum FilterValue {
 }
 
 impl Statement {
+    /// Whether it is a `DELETE` whose `IGNSTATE(YES)` makes this reason a success.
+    #[must_use]
+    pub const fn ignores(&self, reason: ReasonCode) -> bool {
+        matches!(
+            self,
+            Self::Delete {
+                ignore_state: true,
+                ..
+            }
+        ) && matches!(
+            reason,
+            ReasonCode::UNKNOWN_OBJECT_NAME | mqrccf::CHANNEL_NOT_FOUND
+        )
+    }
+
     /// The change of the definitions that it asks for; `None` if it asks for none.
     #[must_use]
     pub fn action(&self) -> Option<Action> {

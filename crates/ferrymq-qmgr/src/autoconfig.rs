@@ -1,7 +1,6 @@
 //! Scripts of MQSC that are run at each start of a queue manager, so that its definitions can be files that somebody else brings.
 
 mod channels;
-mod early_grants;
 mod failover;
 mod first_start;
 mod moves;
@@ -16,12 +15,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use ferrymq_conversion::text_file::{self, Syntax};
-use ferrymq_mqsc::{
-    Restrictions, ScriptCommand, Statement, fill_inserts, may_be_move, may_suspend_access, parse,
-    queue_to_empty, read_script_with,
-};
+use ferrymq_mqsc::{Protection, ScriptCommand, Statement, fill_inserts, parse, read_script_with};
 use ferrymq_objects::{KeptKind, ObjectKind, OperatorMessage};
-use ferrymq_types::{QueueManagerName, mqrccf};
+use ferrymq_types::QueueManagerName;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tracing::{error, info, warn};
 
@@ -167,30 +163,14 @@ async fn run_on(server: &Arc<CommandServer>, name: &QueueManagerName) -> Result<
             .flatten()
             .for_each(|it| log_warnings(name, path, it));
     }
-    let given = Vec::from_iter(
-        scripts
-            .iter()
-            .flat_map(|(_, it)| it)
-            .flatten()
-            .filter(|it| is_for_runner(it)),
-    );
-    let commands = given
-        .iter()
-        .map(|it| it.runnable_text().unwrap_or_else(|| it.text.clone()))
-        .collect();
+    let given = scripts.iter().flat_map(|(_, it)| it).flatten();
+    let commands = given.map(ScriptCommand::text_to_run).collect();
     let rules = Rules {
         is_strict: section.strict,
         ..Rules::default()
     };
-    let mut runner = Runner::new(server, name, Scripts::EachStart, commands, rules)?;
-    for (position, _) in given
-        .iter()
-        .enumerate()
-        .filter(|(_, it)| it.statement.is_err())
-    {
-        runner.note_invalid(position);
-    }
-    let refusals = Box::pin(runner.run(unread_restriction(server, name, &scripts))).await?;
+    let runner = Runner::new(server, name, Scripts::EachStart, commands, rules)?;
+    let refusals = Box::pin(runner.run(unread_restriction(&scripts))).await?;
     let reports = reports(&scripts, refusals);
     reports.iter().try_for_each(check)?;
     for report in &reports {
@@ -297,23 +277,14 @@ fn read_scripts(
 }
 
 /// Describes the first file or command that cannot be read and may control access.
-fn unread_restriction(
-    server: &CommandServer,
-    name: &QueueManagerName,
-    scripts: &[Script],
-) -> Option<String> {
-    let commands = scripts.iter().flat_map(|(_, it)| it).flatten();
-    let texts = Vec::from_iter(commands.map(|it| it.text.clone()));
-    let definitions = server.host().metadata().definitions();
-    let objects = definitions.queue_managers.get(name)?;
-    let restrictions = Restrictions::new(objects, &texts);
+fn unread_restriction(scripts: &[Script]) -> Option<String> {
     scripts.iter().find_map(|(path, script)| {
         let path = path.display();
         match script {
             Err(cause) => Some(format!("{path} may control access, and cannot be read: {cause}. Correct that")),
             Ok(commands) => commands.iter().find_map(|command| {
                 let wrong = command.statement.as_ref().err()?;
-                restrictions.is_missed(objects, &command.text, mqrccf::COMMAND_FAILED).then(|| {
+                Protection::of(&command.text).map(|_| {
                     format!("line {} of {path} may control access, and is invalid ({}). Correct or remove it", wrong.line, wrong.why)
                 })
             }),
@@ -321,15 +292,7 @@ fn unread_restriction(
     })
 }
 
-/// Whether the runner gets a command. It needs an invalid one only if that was to empty a queue or suspend access.
-fn is_for_runner(command: &ScriptCommand) -> bool {
-    command.statement.is_ok()
-        || may_be_move(&command.text)
-        || may_suspend_access(&command.text)
-        || queue_to_empty(&command.text).is_some()
-}
-
-/// The positions of `refusals` count the runner's commands, through all scripts.
+/// The positions of `refusals` count the commands of all scripts.
 fn reports(scripts: &[Script], mut refusals: BTreeMap<usize, Refusal>) -> Vec<ScriptReport> {
     let mut answers = (0..).map(|position| refusals.remove(&position));
     let report = |(path, script): &Script| {
@@ -339,7 +302,7 @@ fn reports(scripts: &[Script], mut refusals: BTreeMap<usize, Refusal>) -> Vec<Sc
             ..ScriptReport::default()
         };
         for command in script.iter().flatten() {
-            let refusal = is_for_runner(command).then(|| answers.next()?).flatten();
+            let refusal = answers.next().flatten();
             let answer = match &command.statement {
                 Ok(_) => refusal.map(|it| it.lines),
                 Err(wrong) => Some(vec![format!("line {}: {}", wrong.line, wrong.why)]),

@@ -52,7 +52,6 @@ use crate::replication::placement;
 use crate::security::{MONITOR_USER, is_display};
 use crate::text::shorten;
 use attempts::Attempt;
-pub(crate) use reach::has_other_members;
 pub(crate) use server::{CommandServer, FailedCommand, ScriptReport};
 
 pub(crate) use channel_status::channel_state;

@@ -5,8 +5,6 @@ use std::process::{Child, Stdio};
 
 use ferrymq_tests::command_line::{Home, Served, assert_has, check};
 
-use super::shell::{self, repository};
-
 struct Node<'a> {
     home: &'a Home,
     served: Served,
@@ -22,15 +20,6 @@ impl<'a> Node<'a> {
         let mut command = home.command(&["dev", "--port=0", "--amqp=127.0.0.1:0"]);
         let served = Served::spawn(command.env("FERRYMQ_CRASH_AT", point)).ok()?;
         Some(Self { home, served })
-    }
-
-    /// A node with the data of the last release, whose upgrade is not confirmed.
-    fn upgraded(home: &'a Home) -> Self {
-        let data = repository("tests/fixtures/release-47023ef/node.tar.gz");
-        shell::run(home, &format!("tar xzf '{}'", data.display()));
-        let config = home.directory.path().join("ferrymq.toml");
-        let served = Served::start(home, config.to_str().unwrap());
-        Self { home, served }
     }
 
     #[track_caller]
@@ -185,8 +174,10 @@ fn checked_apply(dev: &Node<'_>, changes: &str) -> Child {
     apply
 }
 
-/// Returns what `config apply` says when another user defines one of its queues after its check.
-fn refuse_after_the_check(dev: &Node<'_>) -> String {
+#[test]
+fn a_refusal_after_the_check_changes_nothing() {
+    let home = Home::new();
+    let dev = &Node::dev(&home);
     dev.define(&[
         "DEFINE QLOCAL(OLD) MAXDEPTH(7)",
         "SET AUTHREC PROFILE(NEW) OBJTYPE(QUEUE) GROUP('g') AUTHADD(INQ)",
@@ -200,91 +191,18 @@ fn refuse_after_the_check(dev: &Node<'_>) -> String {
     assert_has(&error, "QLOCAL('RACE') was not changed");
     assert_eq!(export(dev), before);
     dev.check(&["put", "OLD", "x"], 0);
-    error
-}
-
-#[test]
-fn a_refusal_after_the_check_changes_nothing() {
-    let error = refuse_after_the_check(&Node::dev(&Home::new()));
-    assert!(!error.contains("undid"), "{error}");
-}
-
-#[test]
-fn until_an_upgrade_is_confirmed_changes_are_made_one_by_one_and_undone() {
-    let home = Home::new();
-    let node = Node::upgraded(&home);
-    let error = refuse_after_the_check(&node);
-    assert_has(&error, "one by one");
-    assert_has(&error, "undid 3 changes");
-
-    let apply = |text: &str| {
-        node.check(&["config", "apply", &home.file("file", text)], 0)
-            .1
-    };
-    assert_has(&apply("DEFINE QLOCAL(N1)\nDEFINE QLOCAL(N2)"), "one by one");
-    let file = home.file("file", "DEFINE QLOCAL(N3)\nDEFINE QLOCAL(N4)");
-    assert_has(
-        &node.check(&["config", "apply", &file, "--dry-run"], 0).1,
-        "one by one",
-    );
-    node.check(&["cluster", "upgrade", "--confirm"], 0);
-    assert_eq!(
-        apply("DEFINE QLOCAL(N1)\nDEFINE QLOCAL(N3)\nDEFINE QLOCAL(N4)"),
-        ""
-    );
-    node.check(&["queue", "show", "N2"], 0);
 }
 
 #[test]
 fn a_message_after_the_check_stops_a_plan_that_would_open_its_queue() {
-    let homes = [Home::new(), Home::new()];
-    for dev in [Node::dev(&homes[0]), Node::upgraded(&homes[1])] {
-        dev.define(&CLOSED_QUEUE);
-        let apply = checked_apply(&dev, "DELETE QLOCAL(PAYROLL)");
-        dev.check(&["put", "PAYROLL", "x"], 0);
-        let before = export(&dev);
-        check(&apply.wait_with_output().unwrap(), 3);
-        assert_eq!(export(&dev), before);
-    }
-}
-
-#[test]
-fn regression_a_queue_that_cannot_be_replaced_never_gets_the_grants_of_its_successor() {
     let home = Home::new();
-    let node = Node::upgraded(&home);
-    node.define(&CLOSED_QUEUE);
-    let grant = CLOSED_QUEUE[2].replace("NONE", "GET");
-    let apply = checked_apply(
-        &node,
-        &format!("DELETE QLOCAL(PAYROLL)\nDEFINE QALIAS(PAYROLL)\n{grant}"),
-    );
-    node.check(&["put", "PAYROLL", "x"], 0);
-    let (_, error) = check(&apply.wait_with_output().unwrap(), 3);
-    assert_has(&error, "AMQ8143E");
-    assert!(!error.contains("undid"), "{error}");
-}
-
-#[test]
-fn regression_an_undo_neither_repeats_nor_discards_a_publication() {
-    for (change, depth) in [
-        ("DELETE SUB(S)", "CURDEPTH\t1"),
-        ("DEFINE SUB(U) TOPICSTR('t') DEST(COPY)", "CURDEPTH\t2"),
-    ] {
-        let home = Home::new();
-        let node = Node::upgraded(&home);
-        node.define(&[
-            "DEFINE QLOCAL(COPY)",
-            "DEFINE SUB(S) TOPICSTR('t') DEST(COPY)",
-        ]);
-        node.check(&["pub", "t", "x", "--retain"], 0);
-        let race = "DEFINE CHANNEL(RACE) CHLTYPE(RCVR)";
-        let apply = checked_apply(&node, &format!("{change}\n{race}"));
-        node.define(&[race]);
-        let (_, error) = check(&apply.wait_with_output().unwrap(), 3);
-        assert_has(&error, "cannot be undone");
-        assert_has(&error, "partly applied");
-        assert_has(&node.check(&["queue", "show", "COPY"], 0).0, depth);
-    }
+    let dev = Node::dev(&home);
+    dev.define(&CLOSED_QUEUE);
+    let apply = checked_apply(&dev, "DELETE QLOCAL(PAYROLL)");
+    dev.check(&["put", "PAYROLL", "x"], 0);
+    let before = export(&dev);
+    check(&apply.wait_with_output().unwrap(), 3);
+    assert_eq!(export(&dev), before);
 }
 
 const OLD: &str = "DEFINE QLOCAL(GONE)\nDEFINE QLOCAL(WAY)\nDEFINE QLOCAL(SECRET)\nDEFINE QALIAS(PUBLIC) TARGET(SECRET)";
@@ -295,23 +213,6 @@ SET AUTHREC PROFILE(PUBLIC) OBJTYPE(QUEUE) GROUP('g') AUTHADD(GET)
 SET CHLAUTH(IN) TYPE(ADDRESSMAP) ADDRESS('*') USERSRC(CHANNEL)
 SET CHLAUTH(IN) TYPE(ADDRESSMAP) ADDRESS('10.*') USERSRC(NOACCESS)
 DELETE QLOCAL(GONE)";
-
-#[test]
-fn regression_a_file_with_an_unsafe_part_is_refused_until_the_upgrade_is_confirmed() {
-    let home = Home::new();
-    let node = Node::upgraded(&home);
-    node.define(&[OLD]);
-    let (before, file) = (export(&node), home.file("file", NEW));
-    for option in ["--dry-run", "--yes"] {
-        assert_has(
-            &node.check(&["config", "apply", &file, option], 3).1,
-            "FMQ8311E",
-        );
-    }
-    assert_eq!(export(&node), before);
-    node.check(&["cluster", "upgrade", "--confirm"], 0);
-    node.check(&["config", "apply", &file, "--yes"], 0);
-}
 
 #[test]
 fn regression_a_crash_at_any_write_leaves_the_whole_file_or_none_of_it() {

@@ -1,4 +1,4 @@
-//! Startup scripts that are interrupted, or that run before every command version is enabled.
+//! Startup scripts that are interrupted, or whose restrictions fail.
 
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::{Home, assert_has, check};
@@ -84,7 +84,7 @@ fn regression_no_purge_follows_a_mistyped_move() {
         sed -i 's/, strict = true//' node.toml
         echo 'MOVE QLOCAL(OLD) TOQLOCAL(+UNSET+); CLEAR QLOCAL(OLD); DELETE QLOCAL(OLD) PURGE' >start.mqsc
         serve
-        grep -q FMQ9109W log
+        grep -q FMQ8317E <(ferrymq config autoconfig)
         ferrymq get OLD
     ";
     assert_has(
@@ -211,30 +211,6 @@ fn regression_no_grant_precedes_its_restriction_unless_that_can_be_recorded() {
 }
 
 #[test]
-fn regression_before_an_upgrade_is_confirmed_other_members_get_no_grant_before_its_restriction() {
-    let data = repository("tests/fixtures/release-47023ef/node.tar.gz");
-    let script = r#"
-        sed -i 's/"QM1"/&, "QM2", "QM3"/; s/"start.mqsc"], strict = true/"d"]/' node.toml
-        mkdir -p d/QM2
-        serve
-        for name in QM2 QM3; do ferrymq mqsc $name -q -e 'ALTER QMGR UNICLUS(NEW)'; done
-        stop
-        cat >script <<END
-DEFINE CHANNEL(SHOP) CHLTYPE(SVRCONN)
-SET CHLAUTH(SHOP) TYPE(BLOCKUSER) USERLIST('eve')
-END
-        definitions() { serve; cat log; [ $(ferrymq config export -m QM3 | grep -c SHOP) = $1 ]; stop; }
-        cat script >d/QM2/a.mqsc; definitions 0
-        tac script >d/QM2/a.mqsc; definitions 2
-    "#;
-    let script = format!("tar xzf '{}'{NODE}{script}", data.display());
-    assert_has(
-        &shell::run(&Home::new(), &script),
-        "channel SHOP lacks its final restrictions on QM3",
-    );
-}
-
-#[test]
 fn regression_a_repeated_first_start_skips_no_shared_restriction() {
     let script = r#"
         sed -i 's/mqsc = ."start.mqsc"./first_start = ["d"]/' node.toml
@@ -257,26 +233,6 @@ fn regression_a_repeated_first_start_skips_no_shared_restriction() {
 }
 
 #[test]
-fn before_an_upgrade_is_confirmed_only_a_script_that_changes_something_runs() {
-    let data = repository("tests/fixtures/release-47023ef/node.tar.gz");
-    let script = r#"
-        cat >start.mqsc <<END
-DEFINE CHANNEL(SHOP) CHLTYPE(SVRCONN) REPLACE
-ALTER CHANNEL(SHOP) CHLTYPE(SVRCONN) MCAUSER('shop')
-END
-        for commands in 2 0; do
-            serve
-            [ $(grep -c 'CHANNEL(SHOP)' log) = $commands ]
-            ferrymq mqsc -e 'DISPLAY CHANNEL(SHOP) MCAUSER'
-            stop
-        done
-    "#;
-    let script = format!("tar xzf '{}'{NODE}{script}", data.display());
-    let out = shell::run(&Home::new(), &script);
-    assert_eq!(out.matches("MCAUSER(shop)").count(), 2, "{out}");
-}
-
-#[test]
 fn a_first_start_gets_the_newest_defaults_and_commands_while_a_node_is_down() {
     let script = r#"
         ferrymq init c --nodes 3 --port $port >/dev/null
@@ -291,26 +247,6 @@ fn a_first_start_gets_the_newest_defaults_and_commands_while_a_node_is_down() {
         ferrymq mqsc -m QM1 -e "DISPLAY QLOCAL('pay-slips') DEFPSIST"
     "#;
     assert_has(&shell::run(&Home::new(), script), "DEFPSIST(YES)");
-}
-
-#[test]
-fn a_first_start_names_a_restriction_that_needs_a_confirmed_upgrade() {
-    let data = repository("tests/fixtures/release-47023ef/node.tar.gz");
-    let script = r#"
-        sed -i 's/"QM1"/&, "QM2"/; s/mqsc = /first_start = /' node.toml
-        echo "SET AUTHREC PROFILE('pay-slips') OBJTYPE(QUEUE) GROUP('g') AUTHADD(NONE)" >start.mqsc
-        serve || cat log
-        sed -i 's/NONE/INQ/' start.mqsc
-        serve && exit 1
-        sed -i 's/-slips/*/' start.mqsc
-        serve
-        ferrymq mqsc QM2 -e 'DISPLAY AUTHREC' | grep -F 'pay*'
-    "#;
-    let script = format!("tar xzf '{}'{NODE}{script}", data.display());
-    assert_has(
-        &shell::run(&Home::new(), &script),
-        "line 1: this command controls access",
-    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
@@ -362,11 +298,11 @@ fn regression_a_queue_that_is_opened_before_it_is_emptied_is_not_served_with_its
 
         for doomed in "CLEAR QLOCL('a-1')" "DELETE QLOCAL('a-1'); DEFINE QLOCAL('a-1'); $grant"; do
             restart "$grant" "$doomed"
-            grep 'cannot empty a-1' log; grants 0
+            grep FMQ9111E log; grants 0
         done
-        for rest in "$move" "$move" 'PING QMGR'; do
+        for rest in "$move" "$move"; do
             restart "$grant" "$rest" && exit 1
-            grep 'left messages on a-1 while GROUP(newcomers) has GET' log
+            grep 'QM1 must not serve' log
         done
         cp -a data failed
 

@@ -3,37 +3,30 @@
 use std::collections::BTreeSet;
 
 use ferrymq_authority::{EVERYBODY, ObjectName};
-use ferrymq_objects::{Authority, AuthorityObject, AuthorityProfile, Entity, Queue, QueueManager};
+use ferrymq_objects::{Authority, AuthorityProfile, Entity, Queue, QueueManager};
 
-use super::after_failure::reaches_messages;
 use super::readers::place;
-use super::{Access, InterimAccess, allowed, describe, queue, reads};
+use super::{InterimAccess, allowed, describe, queue, reads};
 use crate::routes::{Place, is_local};
 
 impl InterimAccess<'_> {
-    pub(super) fn compare_rights(
-        &mut self,
-        step: usize,
-        state: &QueueManager,
-        object: &ObjectName,
-    ) {
+    pub(super) fn compare_rights(&mut self, state: &QueueManager, object: &ObjectName) {
         let (found, subject) = (Comparison::new(self, state, object).run(), describe(object));
-        self.lost.set(&subject, found.lost, step);
-        self.objects.than_both.set(&subject, found.than_both, step);
+        let excess = found.than_both.first().map(|(entity, right)| {
+            let (kind, name, right) = (entity.type_word(), entity.name(), right.type_word());
+            format!("{kind}({name}) has {right} on {subject}")
+        });
         self.objects
-            .than_before
-            .set(&subject, found.than_before, step);
-        self.objects.set_unrestricted(subject, found.than_after);
+            .set(subject, found.than_before, found.than_after, excess);
     }
 }
 
-/// One object's part of [`super::Differences`] and [`InterimAccess::lost`].
+/// One object's part of [`super::Differences`].
 #[derive(Default)]
 struct Found {
-    than_before: Vec<Access>,
+    than_before: bool,
     than_after: bool,
-    than_both: Vec<Access>,
-    lost: Vec<Access>,
+    than_both: BTreeSet<(Entity, Authority)>,
 }
 
 /// The arrays have the first, current and last state.
@@ -81,37 +74,22 @@ impl<'a> Comparison<'a> {
             .reached
             .iter()
             .any(|it| script.arrivals.at(it).is_some());
-        let access = |right: &Authority| Some((entity.clone(), *right));
+        let access = |right: &Authority| (entity.clone(), *right);
         let new = now.iter().filter(|it| {
-            reaches_messages(**it)
+            (reads(**it) || **it == Authority::Connect)
                 && script.is_new_access(self.state, self.object, (entity, **it), &before)
         });
         let new = Vec::from_iter(new.map(access));
         if self.awaits_alias() {
             found.than_both.extend(new.clone());
         }
-        found.than_before.extend(new);
-        if script.is_after_failure {
-            found.than_after |= (exists || gets_more || self.object.0 != AuthorityObject::Queue)
-                && !after.iter().copied().any(reaches_messages)
-                && now
-                    .iter()
-                    .any(|it| *it == Authority::Connect || !self.may_keep(entity, *it));
-            let kept = before.intersection(&after);
-            found
-                .lost
-                .extend(kept.filter(|it| !now.contains(it)).map(access));
-        } else {
-            found
-                .than_before
-                .extend(now.difference(&before).map(access));
-            found.than_after |= !now.is_subset(&after);
-        }
+        found.than_before |= !new.is_empty() || !now.is_subset(&before);
+        found.than_after |= !now.is_subset(&after);
         if self.has_lost_record_early(entity) {
             after.clear();
         }
         if exists && !existed {
-            before.retain(|it| script.is_after_failure && !reaches_messages(*it));
+            before.clear();
         } else if gets_more {
             before.retain(|it| after.contains(it) || self.may_keep(entity, *it));
         }
@@ -153,12 +131,7 @@ impl<'a> Comparison<'a> {
 
     /// Whether the object is a queue that is already deleted, or not yet defined.
     const fn is_absent(&self) -> bool {
-        match self.queues {
-            [_, Some(_), _] | [None, None, None] => false,
-            [Some(_), None, None] => true,
-            // After a failure, an early grant is the cause of the access, not the later DEFINE.
-            [_, None, Some(_)] => !self.script.is_after_failure,
-        }
+        matches!(self.queues, [Some(_), None, _] | [_, None, Some(_)])
     }
 
     /// A record that closes a local queue is needed until that is deleted.

@@ -79,7 +79,7 @@ impl InterimAccess<'_> {
     }
 
     /// The names through which a get reaches `queue`, as they are stored.
-    pub(crate) fn names_for_reading(
+    fn names_for_reading(
         &self,
         objects: &QueueManager,
         queue: &QueueName,
@@ -121,16 +121,8 @@ impl InterimAccess<'_> {
                 (had_name && self::place(self.before, object) == place) || could_read(own)
             }
             // A new queue is judged by the messages that it takes over.
-            Some(own @ Place::Queue(queue))
-                if is_local(state, queue) || is_local(self.after, queue) =>
-            {
-                let expected = self
-                    .expected
-                    .and_then(|it| it.at(own))
-                    .filter(|it| !it.is_empty());
-                had_name
-                    || origins.is_some()
-                    || expected.is_some_and(|it| it.iter().all(had_origin))
+            Some(Place::Queue(queue)) if is_local(state, queue) || is_local(self.after, queue) => {
+                had_name || origins.is_some()
             }
             // It may be a dynamic queue.
             Some(own @ Place::Queue(queue)) if queue.as_str() != object.1 => could_read(own),

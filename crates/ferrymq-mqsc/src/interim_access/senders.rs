@@ -20,19 +20,15 @@ impl InterimAccess<'_> {
         state: &QueueManager,
         changed: &[DefinitionKey],
     ) -> Result<(), String> {
-        self.follow(0, state, changed);
-        self.sender_exposures(0)
-            .next()
-            .map_or(Ok(()), |(_, it)| Err(it))
+        self.follow(state, changed);
+        self.sender_exposure().map_or(Ok(()), Err)
     }
 
-    pub(super) fn sender_exposures(&self, first: usize) -> impl Iterator<Item = (usize, String)> {
-        self.senders.since(first).map(|(channel, _, step)| {
-            (
-                step,
-                format!("{channel} could send messages to an unintended partner"),
-            )
-        })
+    pub(super) fn sender_exposure(&self) -> Option<String> {
+        let channel = self.senders.first()?;
+        Some(format!(
+            "{channel} could send messages to an unintended partner"
+        ))
     }
 
     /// Whether the partner of a channel gets messages that it gets neither before the script nor after it.
@@ -50,7 +46,7 @@ impl InterimAccess<'_> {
     }
 
     /// A temporary channel, or one that is deleted with its queue, is meant to drain it.
-    pub(super) fn is_to_lose_queue(&self, state: &QueueManager, channel: &ChannelName) -> bool {
+    fn is_to_lose_queue(&self, state: &QueueManager, channel: &ChannelName) -> bool {
         sent_queue(state, channel).is_some_and(|queue| {
             [self.before, self.after]
                 .iter()
@@ -61,25 +57,46 @@ impl InterimAccess<'_> {
     }
 
     /// Whether `other` sends `queue` to the partners that `channel` has in `state`: over that channel, or another to the same address.
-    /// After a failure, the address must always match, because its change may be what has failed.
-    pub(super) fn has_partner(
+    fn has_partner(
         &self,
         other: &QueueManager,
         queue: &QueueName,
         state: &QueueManager,
         channel: &ChannelName,
     ) -> bool {
-        let mut names = self.outlets.of(queue).filter_map(|key| {
+        self.senders_admitting(other, queue, state, channel)
+            .any(|it| it == *channel || addresses(state, channel).is_subset(&addresses(other, &it)))
+    }
+
+    /// As [`Self::has_partner`], but the same channel needs the same address too.
+    pub(super) fn has_address(
+        &self,
+        other: &QueueManager,
+        queue: &QueueName,
+        state: &QueueManager,
+        channel: &ChannelName,
+    ) -> bool {
+        self.senders_admitting(other, queue, state, channel)
+            .any(|it| addresses(state, channel).is_subset(&addresses(other, &it)))
+    }
+
+    /// The channels that send `queue` in `other`, and admit every partner that `channel` admits in `state`.
+    fn senders_admitting(
+        &self,
+        other: &QueueManager,
+        queue: &QueueName,
+        state: &QueueManager,
+        channel: &ChannelName,
+    ) -> impl Iterator<Item = ChannelName> {
+        let names = self.outlets.of(queue).filter_map(|key| {
             let DefinitionKey::Object(ObjectClass::Channel, name) = key else {
                 return None;
             };
             ChannelName::new(name).ok()
         });
-        names.any(|name| {
-            let both = Admission::of(state, channel).zip(Admission::of(other, &name));
-            sent_queue(other, &name).as_ref() == Some(queue)
-                && ((name == *channel && !self.is_after_failure)
-                    || addresses(state, channel).is_subset(&addresses(other, &name)))
+        names.filter(move |name| {
+            let both = Admission::of(state, channel).zip(Admission::of(other, name));
+            sent_queue(other, name).as_ref() == Some(queue)
                 && both.is_some_and(|(now, other)| {
                     now.is_within(&other) && (other.takes_calls() || !now.takes_calls())
                 })

@@ -2,11 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use ferrymq_objects::{Authority, DeleteKind, ObjectKind, Queue, QueueManager};
-use ferrymq_types::QueueName;
+use ferrymq_authority::REST_PROFILE;
+use ferrymq_objects::{
+    Authority, AuthorityObject, DeleteKind, ObjectKind, QUEUE_MANAGER_PROFILE, Queue, QueueManager,
+};
+use ferrymq_types::{ChannelName, QueueName};
 
 use super::readers::entities;
-use super::{InterimAccess, opens_anything};
+use super::{InterimAccess, allowed, opens_anything};
+use crate::admission::{Admission, serves_applications};
 use crate::routes::{Place, Route, is_local, sent_queue};
 use crate::{Rehearsal, Statement, purged_queue};
 
@@ -175,9 +179,9 @@ impl Run<'_> {
     }
 }
 
-/// Fails if kept messages have a reader or partner in `state` that their origin lacks in `allowed`.
+/// Fails if kept messages have a reader or partner in `state` that their origin lacks in `earlier`, or if more applications can connect.
 fn check_readers(
-    allowed: &QueueManager,
+    earlier: &QueueManager,
     state: &QueueManager,
     backlogs: &BTreeSet<Backlog>,
 ) -> Result<(), QueueName> {
@@ -185,30 +189,59 @@ fn check_readers(
     if kept.peek().is_none() {
         return Ok(());
     }
-    let mut access = InterimAccess::after_failure(allowed, state);
-    access.follow(0, state, &[]);
-    let admits_more = access.channels.than_before.since(0).next().is_some()
-        || access
-            .objects
-            .than_before
-            .since(0)
-            .any(|(_, gain, _)| matches!(gain, Some((_, Authority::Connect))));
-    let entities = BTreeSet::from_iter([allowed, state].into_iter().flat_map(entities));
-    let opened = kept.find(|backlog| {
-        let [origin, place] = [&backlog.origin, &backlog.queue].map(|it| Place::Queue(it.clone()));
+    let (access, admits_more) = (compare(earlier, state), admits_more(earlier, state));
+    let opened = kept.find(|it| admits_more || access.has_new_reader(&it.origin, &it.queue));
+    opened.and_then(|it| it.kept_by.clone()).map_or(Ok(()), Err)
+}
+
+/// Whether `queue` has a reader or partner in `state` that it lacks in `earlier`.
+#[must_use]
+pub fn gains_reader(earlier: &QueueManager, state: &QueueManager, queue: &QueueName) -> bool {
+    compare(earlier, state).has_new_reader(queue, queue)
+}
+
+fn compare<'a>(earlier: &'a QueueManager, state: &'a QueueManager) -> InterimAccess<'a> {
+    let mut access = InterimAccess::new(earlier, state);
+    access.follow(state, &[]);
+    access
+}
+
+/// Whether applications can connect in `state` that cannot in `earlier`.
+fn admits_more(earlier: &QueueManager, state: &QueueManager) -> bool {
+    let rest = ChannelName::new(REST_PROFILE).ok();
+    let is_wider = |name: &ChannelName| {
+        let now = Admission::of(state, name).filter(|_| serves_applications(state, name));
+        now.is_some_and(|now| !Admission::of(earlier, name).is_some_and(|it| now.is_within(&it)))
+    };
+    let own = (
+        AuthorityObject::QueueManager,
+        QUEUE_MANAGER_PROFILE.to_owned(),
+    );
+    let connects = |objects, entity| allowed(objects, entity, &own).contains(&Authority::Connect);
+    let entities = &entities(earlier) | &entities(state);
+    state.channels.keys().chain(&rest).any(is_wider)
+        || entities
+            .iter()
+            .any(|it| connects(state, it) && !connects(earlier, it))
+}
+
+impl InterimAccess<'_> {
+    /// Whether `queue` has a reader or partner in the last state that `origin` lacks in the first.
+    fn has_new_reader(&self, origin: &QueueName, queue: &QueueName) -> bool {
+        let (before, after) = (self.before, self.after);
+        let [first, last] = [origin, queue].map(|it| Place::Queue(it.clone()));
+        let entities = &entities(before) | &entities(after);
         let is_new = |entity, right| {
-            access.can_read(state, entity, right, &place)
-                && !access.can_read(allowed, entity, right, &origin)
+            self.can_read(after, entity, right, &last)
+                && !self.can_read(before, entity, right, &first)
         };
-        let mut senders = state
+        let mut senders = after
             .channels
             .keys()
-            .filter(|it| sent_queue(state, it).as_ref() == Some(&backlog.queue));
-        admits_more
-            || entities
-                .iter()
-                .any(|it| is_new(it, Authority::Get) || is_new(it, Authority::Browse))
-            || senders.any(|it| !access.has_partner(allowed, &backlog.origin, state, it))
-    });
-    opened.and_then(|it| it.kept_by.clone()).map_or(Ok(()), Err)
+            .filter(|it| sent_queue(after, it).as_ref() == Some(queue));
+        entities
+            .iter()
+            .any(|it| is_new(it, Authority::Get) || is_new(it, Authority::Browse))
+            || senders.any(|it| !self.has_address(before, origin, after, it))
+    }
 }

@@ -67,7 +67,7 @@ const COMMANDS: &[(&str, &str)] = &[
     ("DISPLAY QMGR", "AMQ8408I"),
     ("DISPLAY QSTATUS(A)", "AMQ8450I"),
     ("DISPLAY CHSTATUS(C)", "AMQ8420I"),
-    ("DISPLAY CONN(*)", "AMQ8147E"),
+    ("DISPLAY CONN(*)", "AMQ8461E"),
     ("DISPLAY CLUSQMGR(*)", "AMQ8147E"),
     ("CLEAR QLOCAL(A)", "AMQ8022I"),
     ("DELETE QALIAS(B)", "AMQ8007I"),

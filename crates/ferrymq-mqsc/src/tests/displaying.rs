@@ -551,6 +551,6 @@ fn a_running_queue_manager_shows_itself_its_listener_and_who_is_connected() {
     );
     check(
         "DIS CONN(*) WHERE(APPLTAG LK 'x*')",
-        "AMQ8147E: FerryMQ object * not found.",
+        "AMQ8461E: No connection matches.",
     );
 }

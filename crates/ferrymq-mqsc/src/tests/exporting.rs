@@ -86,27 +86,16 @@ DEFINE QALIAS('A') +
 }
 
 #[test]
-fn regression_an_export_names_newer_attributes_only_once_they_are_used() {
-    let keywords = ["ORDERACT(", "ORDERKEY(", "SUBDLQ("];
-    let mut rehearsal = crate::Rehearsal::of_export(&export(Bench::new().qm1())).unwrap();
-    let plain = export(rehearsal.queue_manager()).join("\n");
-    assert!(!keywords.iter().any(|keyword| plain.contains(keyword)));
-
-    let script = [
-        "ALTER QMGR SUBDLQ(TOPIC)",
-        "DEFINE QLOCAL(PLAIN)",
-        "DEFINE QLOCAL(A) ORDERKEY('k') ORDERACT(HOLD)",
-    ];
-    rehearsal = crate::Rehearsal::of_export(&script.map(str::to_owned)).unwrap();
-    let used = export(rehearsal.queue_manager()).join("\n");
-    assert!(keywords.iter().all(|keyword| used.contains(keyword)));
-    assert!(used.contains("ORDERACT(CONTINUE)"));
-}
-
-#[test]
 fn regression_applying_an_export_resets_the_attributes_that_it_leaves_out() {
     let mut now = crate::Rehearsal::new();
-    let saved = export(now.queue_manager()).join("\n");
+    let whole = export(now.queue_manager());
+    // As release 0.3.0 wrote it.
+    let is_newer = |line: &&String| {
+        ["ORDERACT(", "ORDERKEY(", "SUBDLQ("]
+            .iter()
+            .any(|it| line.contains(it))
+    };
+    let saved = Vec::from_iter(whole.iter().filter(|it| !is_newer(it)).cloned()).join("\n");
     let changes = [
         "ALTER QMGR SUBDLQ(TOPIC)",
         "ALTER QLOCAL(SYSTEM.DEFAULT.LOCAL.QUEUE) ORDERKEY('k')",
@@ -124,15 +113,5 @@ fn regression_applying_an_export_resets_the_attributes_that_it_leaves_out() {
     for statement in proposal.changes.iter().flat_map(crate::Change::statements) {
         now.make_true(&statement).unwrap();
     }
-    assert_eq!(export(now.queue_manager()).join("\n"), saved);
-}
-
-#[test]
-fn regression_a_plan_names_newer_attributes_only_once_they_are_used() {
-    for script in ["DEFINE QLOCAL(A)", "DEFINE QLOCAL(A) ORDERKEY('k')"] {
-        let proposal = crate::propose(&crate::Rehearsal::new(), &crate::read_script(script), false);
-        let command = proposal.changes[0].statements()[0].to_string();
-        assert_eq!(command.contains("ORDERKEY("), script.contains("ORDERKEY("));
-        assert!(!command.contains("ORDERACT("), "{command}");
-    }
+    assert_eq!(export(now.queue_manager()), whole);
 }

@@ -246,7 +246,7 @@ fn every_message_has_its_line() {
         ),
         (
             Answer::not_supported("SET AUTHREC"),
-            "AMQ8999E: SET AUTHREC is not supported by this version of FerryMQ.",
+            "AMQ8999E: SET AUTHREC is not supported by this version of FerryMQ. Nothing replaces it, so remove this command.",
         ),
     ] {
         assert_eq!(answer.lines, [line]);

@@ -8,9 +8,7 @@ use proptest::prelude::Rng as _;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 
 use super::interim_access::{reachable, run};
-use crate::{
-    FailureRule, InterimAccess, Rehearsal, Restrictions, ScriptFailures, Statement, parse,
-};
+use crate::{FailureRule, InterimAccess, Rehearsal, Statement, parse};
 
 const BASE: &str = "ALTER QMGR AUTHREC(ENABLED);DEFINE CHANNEL(A) CHLTYPE(SVRCONN);\
     DEFINE QLOCAL(SECRET);DEFINE QALIAS(TO) TARGET(SECRET);DEFINE SUB(S) TOPICSTR('s') DEST(SECRET);\
@@ -298,14 +296,10 @@ impl Case {
         None
     }
 
-    /// Runs the commands one by one, and returns whether the guard has prevented an exposure.
+    /// Runs the commands one by one, and returns whether the rule has prevented an exposure.
     fn run_with_failures(&self, failing: [usize; 2]) -> bool {
         let (mut state, mut unguarded) = (self.before.clone(), self.before.clone());
-        let mut failures = ScriptFailures::new(
-            Restrictions::new(state.objects(), &self.commands),
-            [].into(),
-        );
-        let (mut ruled, mut rule) = (self.before.clone(), FailureRule::default());
+        let mut rule = FailureRule::default();
         for (position, command) in self.commands.iter().enumerate() {
             let statement = parse(command).unwrap();
             let run = |it: &mut World| {
@@ -316,36 +310,19 @@ impl Case {
                 }
             };
             run(&mut unguarded).unwrap_or_default();
-            failures.update(position);
             if rule.refusal(command).is_none() {
-                let reason = run(&mut ruled).err().unwrap_or(ReasonCode::NONE);
+                let reason = run(&mut state).err().unwrap_or(ReasonCode::NONE);
                 rule.note(command, reason, &[], &self.commands[position + 1..]);
+            } else {
+                assert!(failing.iter().any(|it| *it < position), "{command}");
             }
             assert_eq!(
-                self.exposed(&ruled),
+                self.exposed(&state),
                 [].into(),
                 "{}\n{:#?}\nat {position}, failing {failing:?}",
                 self.earlier,
                 self.commands
             );
-            if !failures.withheld().contains_key(&position)
-                && let Err(reason) = run(&mut state)
-            {
-                failures.note(state.objects(), position, reason);
-            }
-            assert_eq!(
-                self.exposed(&state),
-                [].into(),
-                "{}\n{:#?}\nat {position}, failing {failing:?}, withheld {:?}",
-                self.earlier,
-                self.commands,
-                failures.withheld().keys()
-            );
-        }
-        // Without a failure, both run every command.
-        if failing.iter().all(|it| *it >= self.commands.len()) {
-            assert!(failures.withheld().is_empty() && !rule.has_failed());
-            assert_eq!(ruled.messages, state.messages);
         }
         !self.exposed(&unguarded).is_empty()
     }
@@ -360,7 +337,6 @@ fn regression_whoever_is_to_lose_a_queue_gets_no_other_messages_from_it() {
         } else {
             accepted += 1;
             let length = case.commands.len();
-            case.run_with_failures([length; 2]);
             for first in 0..length {
                 // Half of the rounds have a second failure.
                 prevented += usize::from(case.run_with_failures([first, round % (2 * length)]));

@@ -80,7 +80,7 @@ impl Moves {
         let queues = (from.to_string(), to.to_string());
         if stage.length == 0 {
             self.unfinished.insert(queues);
-        } else if stage.refusals.is_empty() {
+        } else if !stage.refusals.contains_key(&0) {
             self.unfinished.remove(&queues);
         }
     }
@@ -97,25 +97,22 @@ impl Moves {
             .retain(|it| self.unfinished.iter().any(|(_, to)| to == it));
     }
 
-    /// The positions of the purges that are `written`, but not among the `commands`, and whose messages none of this node's moves accounts for.
+    /// The positions of the purges that are `written`, but not among the `commands`, and whose messages no begun `MOVE` of these scripts accounts for.
     pub(super) fn spared_on_suspicion(
         &self,
         written: &[String],
         commands: &[String],
         next: usize,
     ) -> BTreeSet<usize> {
-        let targets = self
-            .unfinished
-            .iter()
-            .map(|(_, to)| to)
-            .chain(&self.targets);
-        let mut accounted = BTreeSet::from_iter(targets.flat_map(|it| QueueName::new(it)));
+        let (remembered, mut accounted) = (self.remembered(), BTreeSet::new());
         for (position, command) in written.iter().enumerate() {
-            if let Ok(Statement::MoveQueue { from, .. }) = parse(command)
-                && (position < next || self.unfinished.iter().any(|(it, _)| it == from.as_str()))
-            {
+            let Ok(Statement::MoveQueue { from, to, .. }) = parse(command) else {
+                continue;
+            };
+            if position < next || self.unfinished.iter().any(|(it, _)| it == from.as_str()) {
                 accounted.insert(from);
             }
+            accounted.extend(remembered.contains(&to).then_some(to));
         }
         let pairs = written.iter().zip(commands).enumerate();
         let spared = pairs.filter(|(_, (old, new))| {
@@ -128,21 +125,7 @@ impl Moves {
         spared.map(|(position, _)| position).collect()
     }
 
-    /// Whether a purge between these commands may find the messages of a `MOVE`, other than one that continues after it.
-    pub(super) fn may_have_left(
-        &self,
-        queue: &QueueName,
-        (earlier, later): (&[String], &[String]),
-    ) -> bool {
-        let drains = |it: &String| matches!(parse(it), Ok(Statement::MoveQueue { from, .. }) if from == *queue);
-        let fills =
-            |it: &String| matches!(parse(it), Ok(Statement::MoveQueue { to, .. }) if to == *queue);
-        earlier.iter().any(drains)
-            || (self.remembered().contains(queue)
-                && !later.iter().any(|it| drains(it) || fills(it)))
-    }
-
-    pub(super) fn remembered(&self) -> BTreeSet<QueueName> {
+    fn remembered(&self) -> BTreeSet<QueueName> {
         let names = self
             .unfinished
             .iter()

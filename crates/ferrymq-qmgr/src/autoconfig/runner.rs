@@ -7,19 +7,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_engine::Failure;
-use ferrymq_mqsc::{
-    ScriptFailures, ScriptGuard, Statement, emptied_queue, is_interruption, parse, queue_to_empty,
-    sets_partner,
-};
+use ferrymq_mqsc::{Statement, is_interruption, parse};
 use ferrymq_types::{QueueManagerName, ReasonCode, mqrccf};
 use serde::{Deserialize, Serialize};
 use tracing::{error, warn};
 use xxhash_rust::xxh3::Xxh3;
 
 use super::channels;
-use super::early_grants::EarlyGrants;
 use super::failover::{skip_restarts, spare_all_queues};
-use super::moves::{Moves, is_drained, keep_messages, omit};
+use super::moves::{Moves, is_drained, omit};
 use super::progress_file::ProgressFile;
 use super::skipped_purges::exposure;
 use super::unfinished::Unfinished;
@@ -82,11 +78,6 @@ struct Progress {
     next: usize,
     refusals: BTreeMap<usize, Refusal>,
     moves: Moves,
-    /// They count only while [`Unfinished`] exists.
-    #[serde(rename = "opened")]
-    early_grants: EarlyGrants,
-    /// Nothing else is unsafe, so other failures do not keep the queue manager from serving.
-    is_otherwise_safe: bool,
     /// The channels that the scripts have stopped.
     stopped: BTreeSet<String>,
     /// Those that were stopped before. After a failover, this node cannot tell.
@@ -130,20 +121,11 @@ impl Progress {
 
 /// Why the scripts end early.
 enum Ending {
-    /// A refusal that the rules make fatal.
+    /// A command was refused, and the rules are strict.
     Refused,
     Interrupted(ReasonCode),
     /// The remaining commands could expose messages. The text has the cause and the remedy.
     Cancelled(String),
-}
-
-/// Why a command is left out, or has lost its `PURGE`.
-#[derive(PartialEq)]
-enum Skip {
-    /// Any messages are meant to stay. [`exposure`] has accepted that.
-    Precaution,
-    /// It is refused, or may find the leftovers of a `MOVE`.
-    Failure,
 }
 
 /// One run of a queue manager's scripts.
@@ -160,11 +142,6 @@ pub(crate) struct Runner<'a> {
     progress: Progress,
     unfinished: Unfinished,
     is_resumed: bool,
-    /// For [`History::earlier`].
-    earlier: Vec<String>,
-    /// For [`History::skipped`].
-    skipped: BTreeMap<u32, String>,
-    failures: Option<Box<ScriptFailures>>,
 }
 
 impl<'a> Runner<'a> {
@@ -189,9 +166,6 @@ impl<'a> Runner<'a> {
                 .collect();
         }
         let unfinished = Unfinished::load(host, scripts, name)?;
-        if !unfinished.exists() {
-            (progress.early_grants, progress.is_otherwise_safe) = Default::default();
-        }
         let mut commands = written.clone();
         progress
             .moves
@@ -207,21 +181,10 @@ impl<'a> Runner<'a> {
             progress,
             unfinished,
             is_resumed,
-            earlier: Vec::new(),
-            skipped: BTreeMap::new(),
-            failures: None,
         })
     }
 
-    /// Takes a command with a syntax error. It does not run, and later ones treat it as failed.
-    pub(super) fn note_invalid(&mut self, position: usize) {
-        self.progress
-            .refusals
-            .insert(position, Refusal::new(mqrccf::COMMAND_FAILED, Vec::new()));
-        self.commands.get_mut(position).into_iter().for_each(omit);
-    }
-
-    /// Returns the refused commands by position. After one that the rules make fatal, no later stage has run.
+    /// Returns the refused commands by position. With strict rules, no stage after the first of them has run.
     ///
     /// `unread` describes a restriction that is missing from the commands.
     pub(crate) async fn run(
@@ -237,9 +200,6 @@ impl<'a> Runner<'a> {
         let change_before = self.last_change();
         if ending.is_none() {
             ending = Box::pin(self.run_stages()).await?;
-        }
-        if ending.is_none() {
-            ending = Box::pin(self.check_early_grants()).await;
         }
         if ending.is_none() {
             self.unfinished.remove()?;
@@ -258,8 +218,7 @@ impl<'a> Runner<'a> {
         if serves || ending.is_none() {
             self.progress.stopped.clear();
         }
-        let must_empty = self.unfinished.exists() && !self.progress.early_grants.is_empty();
-        if self.progress.moves.is_empty() && self.progress.stopped.is_empty() && !must_empty {
+        if self.progress.moves.is_empty() && self.progress.stopped.is_empty() {
             self.file.remove()?;
         } else {
             self.progress.rewind(None);
@@ -289,35 +248,10 @@ impl<'a> Runner<'a> {
             .max()
     }
 
-    const fn must_finish(&self) -> bool {
-        self.unfinished.exists() && !self.progress.is_otherwise_safe
-    }
-
     async fn run_stages(&mut self) -> Result<Option<Ending>, RunError> {
-        // The rehearsal has found the others safe without these.
         self.omit_refused();
-        let (mut guard, mut noted) = (ScriptGuard::default(), 0);
-        while let Some(first) = self.commands.get_mut(self.progress.next) {
+        while self.progress.next < self.commands.len() {
             let start = self.progress.next;
-            for (position, command) in self.written.iter().enumerate().take(start).skip(noted) {
-                if parse(command).is_ok_and(|it| {
-                    matches!(
-                        it,
-                        Statement::MoveQueue { .. } | Statement::ChangeAuthorities { .. }
-                    ) || sets_partner(&it)
-                }) {
-                    self.earlier.push(command.clone());
-                }
-                match self.progress.refusals.get(&position) {
-                    Some(it) => guard.note(command, it.reason(), &it.lines),
-                    None => guard.note(command, ReasonCode::NONE, &[]),
-                }
-            }
-            noted = start;
-            if !guard.is_interrupted() && guard.refusal(first).is_some() {
-                keep_messages(self.name, first, "an earlier MOVE was refused");
-            }
-            self.skipped = self.skipped_commands(&guard);
             let stage = match self.run_next_stage().await? {
                 Ok(stage) => stage,
                 Err(cause) => return Ok(Some(Ending::Interrupted(cause.reason))),
@@ -325,21 +259,7 @@ impl<'a> Runner<'a> {
             if let Some(first) = self.commands.get(start) {
                 self.progress.moves.after(first, &stage);
             }
-            let local = self.server.queue_managers().local(self.name);
-            let has_succeeded = stage.missed.is_none() && !stage.refusals.contains_key(&0);
-            let numbered = self.commands.iter().zip(&self.written).enumerate();
-            for (position, (command, written)) in numbered.skip(start).take(stage.length as usize) {
-                if self.skip(position, &guard) != Some(Skip::Precaution) {
-                    self.progress
-                        .early_grants
-                        .note(local.as_ref(), written, has_succeeded && command == written)
-                        .await;
-                }
-            }
-            let is_fatal = stage
-                .refusals
-                .values()
-                .any(|it| self.rules.is_fatal(it.reason()));
+            let is_fatal = self.rules.is_strict && !stage.refusals.is_empty();
             self.progress.add_refusals(stage.refusals);
             self.omit_refused();
             if is_fatal || stage.missed.is_some() {
@@ -350,52 +270,6 @@ impl<'a> Runner<'a> {
             self.progress.next = start.saturating_add(stage.length as usize);
         }
         Ok(None)
-    }
-
-    fn skipped_commands(&self, guard: &ScriptGuard) -> BTreeMap<u32, String> {
-        let rest = self
-            .written
-            .iter()
-            .zip(&self.commands)
-            .enumerate()
-            .skip(self.progress.next)
-            // No stage goes beyond a MOVE.
-            .take_while(|(_, (_, it))| !matches!(parse(it), Ok(Statement::MoveQueue { .. })));
-        (0..)
-            .zip(rest)
-            .filter_map(|(offset, (position, (written, _)))| {
-                let text = match self.skip(position, guard)? {
-                    Skip::Failure => written.clone(),
-                    Skip::Precaution => {
-                        // Unless a MOVE has brought its messages, they are protected as after a DELETE without PURGE.
-                        let moved = self.progress.moves.remembered();
-                        let queue = queue_to_empty(written).filter(|it| !moved.contains(it))?;
-                        format!("DELETE QLOCAL('{queue}')")
-                    }
-                };
-                Some((offset, text))
-            })
-            .collect()
-    }
-
-    /// `None` unless the command at `position` was to empty a queue, and is skipped.
-    fn skip(&self, position: usize, guard: &ScriptGuard) -> Option<Skip> {
-        let (written, command) = (self.written.get(position)?, self.commands.get(position)?);
-        if written == command || emptied_queue(&parse(command).ok()?).is_some() {
-            return None;
-        }
-        let queue = queue_to_empty(written)?;
-        let has_failed = self.progress.refusals.contains_key(&position)
-            || guard.refusal(written).is_some()
-            || self
-                .progress
-                .moves
-                .may_have_left(&queue, self.written.split_at(position));
-        Some(if has_failed {
-            Skip::Failure
-        } else {
-            Skip::Precaution
-        })
     }
 
     fn omit_refused(&mut self) {
@@ -425,17 +299,17 @@ impl<'a> Runner<'a> {
         }
         let is_repeat = std::mem::take(&mut self.is_resumed) || self.rules.is_repeat;
         match self.file.save(&self.progress) {
-            Err(cause) if moves_messages => Ok(Ok(StageResult {
-                length: 1,
-                refusals: [(0, unfinished(ReasonCode::RESOURCE_PROBLEM, &cause))].into(),
-                ..StageResult::default()
-            })),
+            Err(cause) if moves_messages => {
+                let rest = self.commands.get(self.progress.next..).unwrap_or_default();
+                let refusal = unfinished(ReasonCode::RESOURCE_PROBLEM, &cause);
+                Ok(Ok(StageResult::of_refused_command(rest, refusal)))
+            }
             // A node with a full disk must start, so that it can be drained.
             Ok(()) | Err(_) => {
                 self.run_patiently(
                     Rules {
                         is_repeat,
-                        must_finish: self.must_finish(),
+                        must_finish: self.unfinished.exists(),
                         ..self.rules
                     },
                     &[],
@@ -455,45 +329,14 @@ impl<'a> Runner<'a> {
         let (mut repeats, mut has_warned) = (0..REPEATS_MAX, false);
         let history = History {
             replaced: replaced.to_vec(),
-            earlier: self.earlier.clone(),
-            skipped: self.skipped.clone(),
-            stopped: Vec::from_iter(self.progress.stopped.clone()),
         };
         loop {
             let rest = self
                 .commands
                 .get_mut(self.progress.next..)
                 .unwrap_or_default();
-            let cause = match run_where_active(
-                self.server,
-                name,
-                rest,
-                rules,
-                &history,
-                &mut self.failures,
-            )
-            .await
-            {
+            let cause = match run_where_active(self.server, name, rest, rules, &history).await {
                 Err(cause) if host.is_configured(name) => cause,
-                // In a new cluster, the restriction is accepted once all nodes run at the same time.
-                Ok(stage)
-                    if stage.missed.is_some()
-                        && !rules.defers
-                        && self.unfinished.exists()
-                        && !host.metadata().awaits_confirmation()
-                        && stage
-                            .refusals
-                            .values()
-                            .any(|it| it.reason() == ReasonCode::NODES_TOO_OLD) =>
-                {
-                    Failure {
-                        reason: ReasonCode::NODES_TOO_OLD,
-                        object: Some(
-                            "a command that controls access needs every node; start the others"
-                                .to_owned(),
-                        ),
-                    }
-                }
                 result => return Ok(result),
             };
             // A single copy serves without a majority, so its start does not wait for one.
@@ -557,7 +400,6 @@ impl<'a> Runner<'a> {
                     std::slice::from_mut(command),
                     self.rules,
                     &History::default(),
-                    &mut None,
                 )
                 .await
                 {
@@ -580,7 +422,6 @@ async fn run_where_active(
     commands: &mut [String],
     rules: Rules,
     history: &History,
-    failures: &mut Option<Box<ScriptFailures>>,
 ) -> Result<StageResult, Failure> {
     let (host, local) = (server.host(), server.queue_managers().local(name));
     if host.is_replicated(name)
@@ -604,12 +445,8 @@ async fn run_where_active(
         commands.swap_with_slice(&mut spared.await.map_err(|_| unexpected())?);
     }
     if let Some(local) = local {
-        return Box::pin(run_stage(
-            server, &local, commands, rules, history, failures,
-        ))
-        .await;
+        return Box::pin(run_stage(server, &local, commands, rules, history)).await;
     }
-    *failures = None;
     if host.is_replicated(name) {
         skip_restarts(name, commands);
     }
@@ -636,7 +473,7 @@ fn unfinished(reason: ReasonCode, cause: &impl core::fmt::Display) -> Refusal {
     Refusal::new(reason, vec![text])
 }
 
-pub(super) async fn pause(host: &Host) -> Result<(), RunError> {
+async fn pause(host: &Host) -> Result<(), RunError> {
     tokio::select! {
         () = host.cancelled() => Err(RunError::Cancelled),
         () = tokio::time::sleep(RETRY_INTERVAL) => Ok(()),

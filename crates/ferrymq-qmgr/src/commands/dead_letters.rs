@@ -48,6 +48,10 @@ impl Executor<'_> {
             return answer;
         };
         let mut remarks = Box::pin(self.queue_warnings(action)).await;
+        remarks.extend(ferrymq_mqsc::authentication_warning(
+            &self.objects(),
+            action,
+        ));
         if let Some((kind, name)) = changed_object(action) {
             let mut remark = |id, text| remarks.push(OperatorMessage { id, text });
             if let Some(problem) = dead_letter_problem(&self.objects(), kind, name) {

@@ -101,12 +101,16 @@ impl Executor<'_> {
         match depth(self.local, target).await {
             Ok(0) => None,
             Ok(_) => {
-                if let Err(failure) = depth(self.local, source).await {
-                    return Some(self.queue_failure(failure, source));
-                }
+                let is_empty = match depth(self.local, source).await {
+                    Ok(count) => count == 0 && !self.has_messages_elsewhere(source.clone()).await,
+                    Err(failure) => return Some(self.queue_failure(failure, source)),
+                };
                 let mut refusal = Answer::failed(ReasonCode::Q_NOT_EMPTY, target.as_str());
                 let advice = "FMQ8316I: To add to its messages, or to finish an interrupted MOVE, use TYPE(ADD).";
                 refusal.lines.push(advice.to_owned());
+                refusal.lines.extend(
+                    is_empty.then(|| format!("FMQ8339I: {source} has no messages to move.")),
+                );
                 Some(refusal)
             }
             Err(failure) => Some(self.queue_failure(failure, target)),

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use ferrymq_metadata::ProposeError;
 use ferrymq_mqsc::Answer;
-use ferrymq_objects::{Command, OperatorMessage};
+use ferrymq_objects::OperatorMessage;
 use ferrymq_proto::status::CallError;
 use ferrymq_types::{ReasonCode, mqrccf};
 use tokio_util::sync::CancellationToken;
@@ -96,10 +96,7 @@ impl<'a> PlanCall<'a> {
         let (checked, mut refusals) = Box::pin(check::run(self, check::Purpose::DryRun)).await?;
         refusals.extend(Box::pin(checked.late_refusals(self)).await);
         Failure::unless_empty(refusals)?;
-        // Before that, the commands run one by one, however many they are.
-        if checked.after.command_version >= Command::VERSION_OF_PLANS {
-            checked.entry?;
-        }
+        checked.entry?;
         Ok(())
     }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ferrymq_engine::{DeadLetterReply, DeadLetterRequest};
-use ferrymq_mqsc::{Answer, Remainder, Statement, Suspensions, queue_to_empty};
+use ferrymq_mqsc::Statement;
 use ferrymq_objects::{Action, OperatorMessage, QueueManager};
 use ferrymq_proto::admin_v1::CountMessagesRequest;
 use ferrymq_proto::admin_v1::dlq_client::DlqClient;
@@ -11,7 +11,7 @@ use ferrymq_proto::status::CallError;
 use ferrymq_types::{QueueName, ReasonCode};
 use futures::future::join_all;
 
-use super::{CommandServer, Executor, depth};
+use super::Executor;
 use crate::engine_thread::dead_letters::ask;
 
 /// The command is done by then, so it does not wait long for a member's depth.
@@ -43,30 +43,7 @@ impl Reach {
     }
 }
 
-/// Whether the queue manager with these definitions shares a uniform cluster with another.
-pub(crate) fn has_other_members(server: &CommandServer, objects: &QueueManager) -> bool {
-    let definitions = server.host().metadata().definitions();
-    objects
-        .attributes
-        .uniform_cluster()
-        .is_some_and(|it| definitions.uniform_members(&it).count() > 1)
-}
-
 impl Executor<'_> {
-    /// Gives `suspensions` the facts that it needs before the next command.
-    pub(super) async fn count_unprotected(&self, suspensions: &mut Suspensions) {
-        if suspensions.needs_members() {
-            suspensions.note_members(has_other_members(self.server, &self.objects()));
-        }
-        for queue in suspensions.uncounted() {
-            let mut messages = Box::pin(self.left_on(queue.clone())).await;
-            if messages == Remainder::Here && self.has_messages_elsewhere(queue.clone()).await {
-                messages = Remainder::Elsewhere;
-            }
-            suspensions.note_depth(queue, messages);
-        }
-    }
-
     /// `None` outside a uniform cluster, and if no message remains on another member.
     pub(super) async fn describe_reach(&self, reach: Reach) -> Option<OperatorMessage> {
         let cluster = self.objects().attributes.uniform_cluster()?;
@@ -94,38 +71,6 @@ impl Executor<'_> {
                 remaining.join(", ")
             ),
         })
-    }
-
-    /// As [`Self::left_by`], for a command that may have succeeded.
-    pub(super) async fn left_after(&self, command: &str, answer: &Answer) -> Remainder {
-        if answer.is_done() {
-            Remainder::of_answer(&answer.lines)
-        } else {
-            Box::pin(self.left_by(command)).await
-        }
-    }
-
-    /// What a command that has failed or is skipped leaves on the queue that it was to empty.
-    pub(super) async fn left_by(&self, command: &str) -> Remainder {
-        match queue_to_empty(command) {
-            Some(name) => self.left_on(name).await,
-            None => Remainder::Nothing,
-        }
-    }
-
-    /// An unknown depth counts as messages.
-    async fn left_on(&self, name: QueueName) -> Remainder {
-        if !matches!(
-            depth(self.local, &name).await.map_err(|it| it.reason),
-            Ok(0) | Err(ReasonCode::UNKNOWN_OBJECT_NAME)
-        ) {
-            return Remainder::Here;
-        }
-        if self.has_messages_elsewhere(name).await {
-            Remainder::Elsewhere
-        } else {
-            Remainder::Nothing
-        }
     }
 
     pub(super) async fn has_messages_elsewhere(&self, name: QueueName) -> bool {

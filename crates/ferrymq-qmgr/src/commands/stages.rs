@@ -11,12 +11,14 @@ use std::time::Duration;
 
 use ferrymq_engine::Failure;
 use ferrymq_mqsc::{
-    Answer, ScriptFailures, Statement, is_interruption, parse, runs_alone, without_secrets,
+    ALREADY_EXISTS, Answer, FailureRule, Statement, is_ignorable, is_interruption, parse,
+    runs_alone, without_secrets,
 };
 use ferrymq_objects::{DeleteKind, KeptKind, KeptName, ObjectClass, ObjectKind, RETAINED_QUEUE};
 use ferrymq_types::{QueueName, ReasonCode, mqrccf};
 use futures::FutureExt as _;
 use serde::{Deserialize, Serialize};
+use tracing::warn;
 
 use super::plan::{Refusals, Subset};
 use super::topics::SUBSCRIPTION;
@@ -24,6 +26,7 @@ use super::{CommandServer, EVERYTHING, Executor, MISSING, run, shorten};
 use crate::engine_thread::handle::{stopping, unexpected};
 use crate::queue_managers::LocalQueueManager;
 use crate::replication::MemberCall;
+use crate::security::is_display;
 use crate::subscriptions;
 pub(super) use failures::StageFailures;
 
@@ -33,21 +36,12 @@ const WHO: &str = "autoconfig";
 /// How much of a command the cause of a cancellation repeats, in bytes.
 const QUOTED_LENGTH_MAX: usize = 120;
 
-const ALREADY_EXISTS: [ReasonCode; 3] = [
-    mqrccf::OBJECT_ALREADY_EXISTS,
-    mqrccf::CHANNEL_ALREADY_EXISTS,
-    mqrccf::CHLAUTH_ALREADY_EXISTS,
-];
-
-/// What a refused command means for the others.
+/// What a refused command means for the others. Tag 2 is reserved.
 #[derive(Clone, Copy, PartialEq, prost::Message)]
 pub(crate) struct Rules {
     /// A refused definition cancels its plan, and nothing runs after a refusal.
     #[prost(bool, tag = "1")]
     pub(crate) is_strict: bool,
-    /// A command that needs a newer command version is exempt from `is_strict`.
-    #[prost(bool, tag = "2")]
-    pub(crate) defers: bool,
     /// The commands may have run before, so finding their result is no failure.
     #[prost(bool, tag = "3")]
     pub(crate) is_repeat: bool,
@@ -65,36 +59,27 @@ pub(crate) struct Rules {
     pub(crate) is_new: bool,
 }
 
-/// What came before the remaining commands.
+/// What came before the remaining commands. Tags 2 to 4 are reserved.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct History {
     /// For a rehearsal, the definitions of an unfinished run of other scripts.
     #[prost(string, repeated, tag = "1")]
     pub(crate) replaced: Vec<String>,
-    /// The moves, and changes of authority records and partners, in earlier stages.
-    #[prost(string, repeated, tag = "2")]
-    pub(crate) earlier: Vec<String>,
-    /// The channels that earlier stages have stopped.
-    #[prost(string, repeated, tag = "3")]
-    pub(crate) stopped: Vec<String>,
-    /// The commands that count as failed in place of the stage's skipped moves and purges, by position.
-    #[prost(btree_map = "uint32, string", tag = "4")]
-    pub(crate) skipped: BTreeMap<u32, String>,
 }
 
 impl Rules {
-    pub(crate) fn is_fatal(self, reason: ReasonCode) -> bool {
-        self.is_strict && !(self.defers && reason == ReasonCode::NODES_TOO_OLD)
-    }
-
     fn is_failure(self, command: Option<&String>, reason: ReasonCode) -> bool {
-        match command.map(|it| parse(it)) {
-            Some(Ok(Statement::Delete { ignore_state, .. })) => {
-                let is_replaced = self.is_repeat && reason == mqrccf::OBJECT_WRONG_TYPE;
-                !(is_replaced || ((ignore_state || self.is_repeat) && MISSING.contains(&reason)))
-            }
-            _ => !(self.is_repeat && ALREADY_EXISTS.contains(&reason)),
-        }
+        let is_expected = command
+            .and_then(|it| parse(it).ok())
+            .is_some_and(|statement| {
+                let has_run = if matches!(statement, Statement::Delete { .. }) {
+                    reason == mqrccf::OBJECT_WRONG_TYPE || MISSING.contains(&reason)
+                } else {
+                    ALREADY_EXISTS.contains(&reason)
+                };
+                (self.is_repeat && has_run) || is_ignorable(&statement, reason)
+            });
+        reason != ReasonCode::NONE && !is_expected
     }
 }
 
@@ -132,6 +117,28 @@ pub(crate) struct StageResult {
     pub(crate) forecast: rehearsal::Forecast,
 }
 
+impl StageResult {
+    /// The result of a stage whose only command, the first of `commands`, is refused before it runs.
+    pub(crate) fn of_refused_command(commands: &[String], refusal: Refusal) -> Self {
+        let mut rule = FailureRule::default();
+        if let [first, later @ ..] = commands {
+            rule.note(first, refusal.reason(), &refusal.lines, later);
+        }
+        let later = (0..)
+            .zip(commands)
+            .skip(1)
+            .filter_map(|(position, command)| {
+                let answer = rule.refusal(command)?;
+                Some((position, Refusal::new(answer.reason, answer.lines)))
+            });
+        Self {
+            length: 1,
+            refusals: later.chain([(0, refusal)]).collect(),
+            ..Self::default()
+        }
+    }
+}
+
 /// [`run_stage`] for a node whose replica is no longer the active one.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct RunStage {
@@ -158,22 +165,14 @@ impl RunStage {
     ) -> Result<StageResult, Failure> {
         let owner = server.clone();
         let stage = async move {
-            run_stage(
-                &owner,
-                &local,
-                &self.commands,
-                self.rules,
-                &self.history,
-                &mut None,
-            )
-            .await
+            run_stage(&owner, &local, &self.commands, self.rules, &self.history).await
         };
         let task = server.host().tasks().spawn(stage);
         task.await.map_err(|_| unexpected())?
     }
 }
 
-/// Runs the first stage of `commands`. `carried` links the stages that run on one node without interruption, so that they compare access with the same start.
+/// Runs the first stage of `commands`.
 ///
 /// # Errors
 /// The stage was interrupted, and may or may not have taken effect.
@@ -183,21 +182,23 @@ pub(crate) async fn run_stage(
     commands: &[String],
     rules: Rules,
     history: &History,
-    carried: &mut Option<Box<ScriptFailures>>,
 ) -> Result<StageResult, Failure> {
     // A stage whose caller has left may still be running.
     let _turn = server.script_turn(local.handle.name()).await;
-    let executor = executor(server, local);
+    let executor = Executor {
+        server,
+        local,
+        who: WHO,
+        asker: None,
+        seen: u64::MAX,
+    };
     if rules.is_rehearsal {
         return rehearsal::run(&executor, commands, &history.replaced, rules)
             .boxed()
             .await;
     }
-    let mut failures = StageFailures::new(local, commands, rules, history, carried.take());
-    let (length, mut refusals) = executor
-        .run_stage(commands, &history.skipped, &mut failures)
-        .boxed()
-        .await?;
+    let mut failures = StageFailures::new(local, commands, rules);
+    let (length, mut refusals) = executor.run_stage(commands, &mut failures).boxed().await?;
     if let Some((_, it)) = refusals.iter().find(|(_, it)| is_interruption(it.reason)) {
         return Err(it.reason.into());
     }
@@ -205,40 +206,15 @@ pub(crate) async fn run_stage(
         return Err(stopping());
     }
     refusals.retain(|(position, it)| rules.is_failure(commands.get(*position), it.reason));
-    refusals.extend(failures.withheld(length).await.split_off(&length));
-    let refusals = refusals
-        .into_iter()
-        .map(|(position, it)| (number(position), Refusal::new(it.reason, it.lines)));
-    let (missed, failures) = failures.finish();
-    *carried = failures;
+    let refusals = failures.withheld().into_iter().chain(refusals);
+    let refusals =
+        refusals.map(|(position, it)| (number(position), Refusal::new(it.reason, it.lines)));
     Ok(StageResult {
         length: number(length),
         refusals: refusals.collect(),
-        missed,
+        missed: failures.into_missed(),
         ..StageResult::default()
     })
-}
-
-/// Whether another member of the uniform cluster may have messages on `queue`.
-pub(crate) async fn has_messages_elsewhere(
-    server: &Arc<CommandServer>,
-    local: &LocalQueueManager,
-    queue: QueueName,
-) -> bool {
-    executor(server, local).has_messages_elsewhere(queue).await
-}
-
-const fn executor<'a>(
-    server: &'a Arc<CommandServer>,
-    local: &'a LocalQueueManager,
-) -> Executor<'a> {
-    Executor {
-        server,
-        local,
-        who: WHO,
-        asker: None,
-        seen: u64::MAX,
-    }
 }
 
 fn number(position: usize) -> u32 {
@@ -251,7 +227,7 @@ fn quoted(command: &str) -> String {
 
 fn describe_missed(command: &str, answer: &Answer) -> String {
     format!(
-        "{} controls access, and fails: {} Correct or remove that command",
+        "{} restricts access or empties a queue, and fails: {} Correct or remove that command",
         quoted(command),
         answer.lines.join(" ")
     )
@@ -271,6 +247,15 @@ fn is_deleted_by(command: &str, reason: ReasonCode, later: &[String]) -> bool {
         && later.iter().flat_map(|it| parse(it)).any(is_cause)
 }
 
+#[derive(Default)]
+struct Stage<'a> {
+    /// The number of its commands.
+    length: usize,
+    planned: Subset,
+    /// They run after the plan.
+    others: Vec<(usize, &'a String)>,
+}
+
 enum Order {
     InPlan,
     /// No later definition depends on it.
@@ -283,7 +268,6 @@ impl Executor<'_> {
     async fn run_stage(
         &self,
         commands: &[String],
-        skipped: &BTreeMap<u32, String>,
         failures: &mut StageFailures<'_>,
     ) -> Result<(usize, Refusals), Failure> {
         if let Some(command) = commands.first()
@@ -296,62 +280,60 @@ impl Executor<'_> {
             let Some(refusal) = self.refusal_unless_empty(&from, &to).await else {
                 return Ok((0, Vec::new()));
             };
-            failures.note_remainder(0, command, Box::pin(self.left_by(command)).await);
+            failures.note(0, &refusal);
             return Ok((1, vec![(0, refusal)]));
         }
-        let (mut planned, mut others) = (Subset::default(), Vec::new());
-        let mut length = 0;
-        for (position, command) in commands.iter().enumerate() {
-            let order = Box::pin(self.order(command)).await?;
-            match order {
-                Order::InPlan => planned.push(position, command),
-                Order::Alone if position > 0 => break,
-                Order::Alone | Order::AfterPlan => others.push((position, command)),
-            }
-            length = position.saturating_add(1);
-            if matches!(order, Order::Alone) {
-                break;
-            }
-        }
-        for (position, written) in skipped.range(..number(length)) {
-            failures.note_remainder(
-                *position as usize,
-                written,
-                Box::pin(self.left_by(written)).await,
-            );
-        }
-        let applied = Box::pin(self.apply_accepted(&planned, failures)).await;
-        let mut refusals = applied.map_err(|error| error.reason)?;
-        let next = if planned.is_empty() { 0 } else { length };
-        let mut withheld = failures.withheld(next).await;
-        for (position, command) in others {
-            if failures.has_ended() {
-                break;
-            }
-            if let Some(mut answer) = withheld.remove(&position) {
-                if let Some(stop) = failures.stop_instead(position) {
-                    answer.lines.extend(
-                        Box::pin(run(self.server, self.local, &stop, WHO, None, EVERYTHING))
-                            .await
-                            .lines,
-                    );
+        let mut stage = Box::pin(self.first_stage(commands)).await?;
+        let mut refusals = loop {
+            match Box::pin(self.apply_accepted(&stage.planned, failures)).await {
+                // The rehearsal has checked the state after each of these commands.
+                Err(error) if error.reason == ReasonCode::LIMIT_EXCEEDED && stage.length > 1 => {
+                    warn!(id = "FMQ9104W", qmgr = %self.name(), "the definitions of the startup scripts exceed the size of a plan, and take effect in parts");
+                    let (half, _) = commands.split_at(stage.length / 2);
+                    stage = Box::pin(self.first_stage(half)).await?;
                 }
-                refusals.push((position, answer));
+                result => break result.map_err(|error| error.reason)?,
+            }
+        };
+        for (position, command) in stage.others {
+            if failures.has_ended() || failures.refusal(position).is_some() {
                 continue;
             }
             let answer =
                 Box::pin(run(self.server, self.local, command, WHO, None, EVERYTHING)).await;
-            let later = commands
-                .get(position.saturating_add(1)..length)
-                .unwrap_or_default();
-            let remainder = self.left_after(command, &answer).await;
-            if !(answer.is_done() || is_deleted_by(command, answer.reason, later)) {
-                failures.note(position, &answer);
-                refusals.push((position, answer));
+            let later = commands.get(position.saturating_add(1)..stage.length);
+            if is_deleted_by(command, answer.reason, later.unwrap_or_default()) {
+                continue;
             }
-            failures.note_remainder(position, command, remainder);
+            failures.note(position, &answer);
+            if answer.is_done() {
+                continue;
+            }
+            if parse(command).is_ok_and(|it| is_ignorable(&it, answer.reason))
+                && !is_display(command)
+            {
+                warn!(id = "FMQ9106W", qmgr = %self.name(), "startup scripts: {} is ignored: {}", quoted(command), answer.lines.join(" "));
+            }
+            refusals.push((position, answer));
         }
-        Ok((length, refusals))
+        Ok((stage.length, refusals))
+    }
+
+    async fn first_stage<'a>(&self, commands: &'a [String]) -> Result<Stage<'a>, Failure> {
+        let mut stage = Stage::default();
+        for (position, command) in commands.iter().enumerate() {
+            let order = Box::pin(self.order(command)).await?;
+            match order {
+                Order::InPlan => stage.planned.push(position, command),
+                Order::Alone if position > 0 => break,
+                Order::Alone | Order::AfterPlan => stage.others.push((position, command)),
+            }
+            stage.length = position.saturating_add(1);
+            if matches!(order, Order::Alone) {
+                break;
+            }
+        }
+        Ok(stage)
     }
 
     /// Dynamic queues and the subscriptions of applications are no definitions, so a plan cannot change them.
@@ -402,6 +384,7 @@ impl Executor<'_> {
                             .is_none(),
                 )
             }
+            _ if is_ignorable(&statement, mqrccf::COMMAND_FAILED) => Order::AfterPlan,
             // A template of IBM MQ that is skipped with a warning.
             Statement::NotSupported { what } if Answer::not_supported(&what).is_done() => {
                 Order::AfterPlan

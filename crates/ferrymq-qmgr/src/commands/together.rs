@@ -3,12 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ferrymq_mqsc::{
-    Answer, Remainder, RunOrder, RunningScript, ScriptGuard, Statement, Suspensions,
-    without_secrets,
-};
-use ferrymq_objects::{Action, KeptKind, ObjectKind, OperatorMessage};
-use ferrymq_types::{QueueName, ReasonCode};
+use ferrymq_mqsc::{Answer, FailureRule, Protection, RunOrder, Statement, without_secrets};
+use ferrymq_objects::{Action, Command, Definitions, KeptKind, ObjectKind, OperatorMessage};
+use ferrymq_types::QueueName;
 
 use super::{
     Executor, changed_object, forgotten, in_use, made, managed_queues, not_proposed, note, rights,
@@ -22,6 +19,8 @@ use crate::queue_managers::LocalQueueManager;
 struct Definition<'a> {
     /// As it was written, and as it may be shown.
     command: &'a str,
+    /// The commands after it.
+    later: &'a [String],
     shown: String,
     remarks: Vec<OperatorMessage>,
     action: Action,
@@ -42,7 +41,7 @@ pub(crate) async fn run_all(
     RunOrder::as_written(positions, answers)
 }
 
-/// Runs commands one after the other, as [`run`] runs each, unless a [`ScriptGuard`] refuses it.
+/// Runs commands one after the other, as [`run`] runs each, unless the [`FailureRule`] refuses it.
 async fn run_in_turn(
     server: &Arc<CommandServer>,
     local: &LocalQueueManager,
@@ -58,24 +57,21 @@ async fn run_in_turn(
         asker,
         seen: seen.unwrap_or_else(|| server.host().applied()),
     };
-    let first_objects = local.handle.objects();
-    let stopped = local.channels.stopped();
     let mut answers: Vec<Answer> = Vec::with_capacity(commands.len());
     let mut definitions: Vec<Definition<'_>> = Vec::new();
-    let (mut changed, mut guard) = (BTreeSet::new(), ScriptGuard::default());
-    let mut suspensions = Suspensions::default();
-    commands.iter().for_each(|it| suspensions.read(it));
-    for command in commands {
+    let (mut changed, mut rule) = (BTreeSet::new(), FailureRule::default());
+    let mut rest = commands;
+    while let [command, later @ ..] = rest {
+        rest = later;
         // Who is no administrator is asked for its rights each time: a command before may have changed them.
-        let definition = Definition::read(command)
-            .filter(|_| asker.is_none() && !suspensions.needs_result(command));
+        let definition = Definition::read(command, later).filter(|_| asker.is_none());
         // What one of them changed has to be seen before it is overwritten.
         let key = definition.as_ref().and_then(|d| d.action.key());
         let overwrites = definition.as_ref().is_some_and(|d| d.action.overwrites());
         let is_seen = !(overwrites && key.as_ref().is_some_and(|key| changed.contains(key)));
         if definition.is_none() || !is_seen {
             let before = core::mem::take(&mut definitions);
-            answers.extend(executor().define_all(before, &mut guard).await);
+            answers.extend(executor().define_all(before, &mut rule).await);
             changed.clear();
         }
         match definition {
@@ -83,85 +79,16 @@ async fn run_in_turn(
                 definitions.push(definition);
                 changed.extend(key);
             }
-            None => {
-                let answer = executor().run_guarded(command, &mut guard).await;
-                suspensions.note(command, answer.reason);
-                executor().count_unprotected(&mut suspensions).await;
-                let (earlier, rest) = commands.split_at(answers.len());
-                if let [_, rest @ ..] = rest
-                    && !rest.is_empty()
-                    && let remainder = executor().left_after(command, &answer).await
-                    && (remainder != Remainder::Nothing || !suspensions.unprotected().is_empty())
-                {
-                    let mut script = Box::new(RunningScript::new(&first_objects, &[], stopped));
-                    for (command, answer) in earlier.iter().zip(&answers) {
-                        script.note(command, answer.reason, Remainder::Nothing);
-                    }
-                    script.note(command, answer.reason, remainder);
-                    answers.push(answer);
-                    answers.extend(
-                        Box::pin(run_rest(executor, rest, script, guard, suspensions)).await,
-                    );
-                    return answers;
-                }
-                answers.push(answer);
-            }
+            None => answers.push(executor().run_guarded(command, later, &mut rule).await),
         }
     }
-    answers.extend(executor().define_all(definitions, &mut guard).await);
-    answers
-}
-
-/// Runs the commands after leftovers or an ineffective suspension, without those that would expose messages.
-async fn run_rest<'a>(
-    executor: impl Fn() -> Executor<'a>,
-    commands: &[String],
-    mut script: Box<RunningScript>,
-    mut guard: ScriptGuard,
-    mut suspensions: Suspensions,
-) -> Vec<Answer> {
-    let (mut answers, mut unseen) = (Vec::new(), commands.to_vec());
-    for command in commands {
-        let rest = core::mem::take(&mut unseen);
-        let Ok((refusal, checked)) = tokio::task::spawn_blocking(move || {
-            (script.refusal(&rest, &suspensions), (script, suspensions))
-        })
-        .await
-        else {
-            break;
-        };
-        (script, suspensions) = checked;
-        let answer = match refusal {
-            Some(mut refusal) => {
-                guard.note_skipped(command);
-                if let Some(stop) = script.stop_instead() {
-                    refusal
-                        .lines
-                        .extend(executor().run_guarded(&stop, &mut guard).await.lines);
-                }
-                refusal
-            }
-            None => executor().run_guarded(command, &mut guard).await,
-        };
-        script.note(
-            command,
-            answer.reason,
-            executor().left_after(command, &answer).await,
-        );
-        suspensions.note(command, answer.reason);
-        executor().count_unprotected(&mut suspensions).await;
-        answers.push(answer);
-    }
-    answers.resize(
-        commands.len(),
-        Answer::failed(ReasonCode::UNEXPECTED_ERROR, executor().name().as_str()),
-    );
+    answers.extend(executor().define_all(definitions, &mut rule).await);
     answers
 }
 
 impl<'a> Definition<'a> {
     /// `None` if the command is anything else, or has to be looked at by itself.
-    fn read(command: &'a str) -> Option<Self> {
+    fn read(command: &'a str, later: &'a [String]) -> Option<Self> {
         let statement = ferrymq_mqsc::parse(command).ok()?;
         // A CHLAUTH record is checked against those before it.
         if matches!(
@@ -186,6 +113,7 @@ impl<'a> Definition<'a> {
         remarks.extend(forgotten(&statement, &secrets));
         Some(Self {
             command,
+            later,
             shown,
             remarks,
             action,
@@ -194,20 +122,20 @@ impl<'a> Definition<'a> {
 }
 
 impl Executor<'_> {
-    async fn run_guarded(&self, command: &str, guard: &mut ScriptGuard) -> Answer {
-        if let Some(refusal) = guard.refusal(command) {
+    async fn run_guarded(&self, command: &str, later: &[String], rule: &mut FailureRule) -> Answer {
+        if let Some(refusal) = rule.refusal(command) {
             return refusal;
         }
         let (who, asker, seen) = (self.who, self.asker, Some(self.seen));
         let answer = Box::pin(run(self.server, self.local, command, who, asker, seen)).await;
-        guard.note(command, answer.reason, &answer.lines);
+        rule.note(command, answer.reason, &answer.lines, later);
         answer
     }
 
     async fn define_all(
         &self,
         definitions: Vec<Definition<'_>>,
-        guard: &mut ScriptGuard,
+        rule: &mut FailureRule,
     ) -> Vec<Answer> {
         let objects = self.objects();
         let disturbs = |d: &Definition<'_>| {
@@ -215,25 +143,24 @@ impl Executor<'_> {
                 || super::order_keys::new_key(&objects, &d.action).is_some()
                 || super::topics::moved_topic(&objects, &d.action).is_some()
         };
-        if definitions.len() < 2
-            || definitions
-                .iter()
-                .any(|it| guard.refusal(it.command).is_some())
-            || definitions.iter().any(disturbs)
-            || self.concerns_dynamic_queues(&definitions).await
-        {
-            let mut answers = Vec::with_capacity(definitions.len());
-            for one in &definitions {
-                answers.push(self.run_guarded(one.command, guard).await);
-            }
-            return answers;
-        }
-        let mut checks = self.objects().attributes.authority_checks;
         let commands = definitions.iter().map(|d| self.command(d.action.clone()));
         let commands: Vec<_> = match commands.collect() {
             Ok(commands) => commands,
             Err(answer) => return vec![*answer; definitions.len()],
         };
+        if definitions.len() < 2
+            || rule.has_failed()
+            || definitions.iter().any(disturbs)
+            || self.misses_restriction(&definitions, &commands)
+            || self.concerns_dynamic_queues(&definitions).await
+        {
+            let mut answers = Vec::with_capacity(definitions.len());
+            for one in &definitions {
+                answers.push(self.run_guarded(one.command, one.later, rule).await);
+            }
+            return answers;
+        }
+        let mut checks = self.objects().attributes.authority_checks;
         let proposed = self.server.host().metadata().propose_all(&commands).await;
         let indexes = proposed.iter().flatten().map(|committed| committed.index);
         let is_served = match indexes.max() {
@@ -256,10 +183,21 @@ impl Executor<'_> {
             let answer = answer.with_remarks(&remarks);
             let answer = self.follow_up(Some(&one.action), answer).await;
             note(self.local, self.who, &one.shown, answer.reason);
-            guard.note(one.command, answer.reason, &answer.lines);
+            rule.note(one.command, answer.reason, &answer.lines, one.later);
             answers.push(answer);
         }
         answers
+    }
+
+    /// Whether one of them fails on a copy of the definitions, so that the rule would refuse later ones.
+    fn misses_restriction(&self, definitions: &[Definition<'_>], commands: &[Command]) -> bool {
+        let mut copy = Definitions::clone(&self.definitions());
+        definitions.iter().zip(commands).any(|(one, command)| {
+            let applied = copy.apply(copy.applied_index.saturating_add(1), command);
+            applied.is_err_and(|it| {
+                Protection::missed(one.command, it.reason(), &[], one.later).is_some()
+            })
+        })
     }
 
     /// Whether one of them names a dynamic queue, which is no definition of the cluster.

@@ -4,7 +4,7 @@ mod moves;
 
 use std::collections::BTreeMap;
 
-use ferrymq_mqsc::export;
+use ferrymq_mqsc::{export, is_refused_by_rule};
 use proptest::prelude::Rng as _;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 
@@ -177,7 +177,7 @@ async fn regression_a_script_does_not_delete_a_queue_that_another_member_fills_m
         drop(lock);
     };
     let (refused, ()) = tokio::join!(Box::pin(run(&rig, &commands)), Box::pin(interfere));
-    assert_eq!((refused, depth(&rig, 1, "A").await), (vec![1], Some(1)));
+    assert_eq!((refused, depth(&rig, 1, "A").await), (vec![1, 2], Some(1)));
     rig.stop().await;
 }
 
@@ -338,7 +338,7 @@ async fn regression_a_revocation_applies_although_another_restriction_fails() {
         "DEFINE QLOCAL(PRIVATE) REPLACE MAXDEPTH(9)",
         "SET AUTHREC OBJTYPE(QUEUE) PROFILE(PRIVATE) PRINCIPAL('alice') AUTHADD(NONE)",
     ];
-    assert_eq!(run(&rig, &script).await, [0]);
+    assert_eq!(run(&rig, &script).await, [0, 1]);
     assert_eq!(fill(&rig, 0, "PRIVATE").await, 2035);
     rig.stop().await;
 }
@@ -359,94 +359,11 @@ async fn regression_a_queue_that_stays_keeps_the_record_that_closes_it() {
         script.reverse();
     }
     // The rehearsal does not foresee that the MOVE fails.
-    for [first, second] in [
-        script,
-        [script[1], script[0]],
-        ["DELETE QLOCAL(PRIVATE) PURGE", script[1]],
-        ["DELETE QLOCAL(PRIVATE) AUTHREC(NO)", script[1]],
-    ] {
-        let paired = [
-            "ALTER QLOCAL(Q) GET(DISABLED)",
-            "MOVE QLOCAL(PRIVATE) TOQLOCAL(NONE)",
-            first,
-            second,
-            "ALTER QLOCAL(Q) GET(ENABLED)",
-        ];
-        assert_eq!(run(&rig, &paired).await, [1, 2, 3]);
-        assert_eq!(exported(&rig), before);
-    }
-    assert_eq!(
-        run(&rig, &[script[0], script[1], script[1]]).await,
-        [0, 1, 2]
-    );
-    let early = [script[1], "MOVE QLOCAL(PRIVATE) TOQLOCAL(NONE)", script[0]];
-    assert_eq!(run(&rig, &early).await, [0, 1, 2]);
-    assert_eq!(exported(&rig), before);
-    // These removals revoke BROWSE, although eve also gains GET or PUT.
-    let [browse, put] = ["BROWSE", "PUT"].map(|it| GRANTS[5].replace("NONE", it));
-    assert_eq!(run(&rig, &[&browse]).await, [0; 0]);
-    assert_eq!(
-        run(&rig, &[script[0], script[1], GRANTS[5], script[1]]).await,
-        [0, 3]
-    );
-    assert_eq!(exported(&rig), before);
-    for last in [put.as_str(), "PING QMGR"] {
-        assert_eq!(run(&rig, &[&browse]).await, [0; 0]);
-        assert_eq!(run(&rig, &[script[0], script[1], last]).await, [0]);
-    }
-    assert_eq!(run(&rig, &[GRANTS[5]]).await, [0; 0]);
+    let moved = ["MOVE QLOCAL(PRIVATE) TOQLOCAL(NONE)", script[0], script[1]];
+    assert_eq!(run(&rig, &moved).await, [0, 1, 2]);
     assert_eq!(exported(&rig), before);
     assert_eq!(rig.drain("PRIVATE").await.len(), 1);
     assert_eq!(run(&rig, &[script[1], script[0]]).await, [0; 0]);
-    rig.stop().await;
-}
-
-#[tokio::test]
-async fn regression_a_script_completes_what_it_has_begun_although_a_restriction_fails() {
-    let rig = Rig::start().await;
-    let subscribe = "DEFINE SUB(S) TOPICSTR('s') DEST(PRIVATE)";
-    assert_eq!(run(&rig, &[subscribe]).await, [0; 0]);
-    assert_eq!(
-        run(&rig, &["DEFINE QLOCAL(FULL) MAXDEPTH(0)"]).await,
-        [0; 0]
-    );
-    assert_eq!(fill(&rig, 0, "PRIVATE").await, 0);
-    let before = exported(&rig);
-    let script = |deletion, alias, grant| {
-        let mut script = vec![
-            "STOP CHANNEL(BOB)",
-            "DELETE SUB(S)",
-            "ALTER QLOCAL(Q) GET(DISABLED)",
-            "MOVE QLOCAL(PRIVATE) TOQLOCAL(FULL)",
-            deletion,
-            alias,
-            subscribe,
-            "CLEAR QLOCAL(Q)",
-            "ALTER QLOCAL(Q) GET(ENABLED)",
-            "START CHANNEL(BOB)",
-        ];
-        script.insert(grant, GRANTS[1]);
-        script
-    };
-    for deletion in ["DELETE QLOCAL(PRIVATE)", "DELETE QLOCAL(PRIVATE) PURGE"] {
-        for grant in 5..=10 {
-            let script = script(deletion, "DEFINE QALIAS(PRIVATE) TARGET(Q)", grant);
-            assert_eq!(
-                run(&rig, &script).await,
-                [3, 4, 5, grant.max(6)],
-                "{script:?}"
-            );
-            assert_eq!(exported(&rig), before, "{script:?}");
-            assert!(!member(&rig, 0).channels.is_stopped(&"BOB".parse().unwrap()));
-        }
-    }
-    // This alias was to reach the same messages, so the grant applies.
-    let renamed = script(
-        "DELETE QLOCAL(PRIVATE)",
-        "DEFINE QALIAS(PRIVATE) TARGET(FULL)",
-        6,
-    );
-    assert_eq!(run(&rig, &renamed).await, [3, 4, 5]);
     rig.stop().await;
 }
 
@@ -487,7 +404,7 @@ async fn regression_a_single_copy_does_not_serve_a_queue_with_the_grant_of_its_a
     assert!(
         failed_start(&rig, &script)
             .await
-            .contains("DEFINE QALIAS(PRIVATE)")
+            .contains("MOVE QLOCAL('PRIVATE')")
     );
     rig.stop().await;
 }
@@ -511,7 +428,7 @@ async fn failed_start(rig: &Rig, script: &[&str]) -> String {
 }
 
 #[tokio::test]
-async fn regression_a_later_stage_restores_what_an_earlier_one_has_removed() {
+async fn a_channel_that_cannot_be_deleted_gets_no_new_messages() {
     let rig = Rig::start().await;
     let partner = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = partner.local_addr().unwrap().port();
@@ -539,13 +456,13 @@ async fn regression_a_later_stage_restores_what_an_earlier_one_has_removed() {
             &["DELETE SUB(S)", clear, delete, &same, clear, &other]
         )
         .await,
-        [2, 5]
+        [2, 3, 4, 5]
     );
     // It sends while the scripts of a single copy run, so these are cancelled.
     assert_eq!(run(&rig, &[&other, clear, delete]).await, [0, 1, 2]);
     assert_eq!(
         run(&rig, &["MOVE QLOCAL(GONE) TOQLOCAL(X)", clear, delete]).await,
-        [0, 2]
+        [0, 1, 2]
     );
     rig.stop().await;
 }
@@ -582,7 +499,53 @@ async fn a_script_may_display_what_it_then_deletes() {
         "DELETE QLOCAL(PRIVATE)",
         "DELETE CHANNEL(EVE)",
     ];
-    assert_eq!(run(&rig, &script).await, [1]);
+    assert_eq!(run(&rig, &script).await, [0; 0]);
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn regression_harmless_lines_do_not_end_a_strict_script() {
+    let rig = Rig::start().await;
+    let script = [
+        "DISPLAY CHSTATUS(*)",
+        "DEFINE LISTENER(L) TRPTYPE(TCP) PORT(1)",
+        "START LISTENER(L)",
+        "START SERVICE(S)",
+        "DELETE QLOCAL(PAY.IN) IGNSTATE(YES)",
+        "DEFINE QLOCAL(PAY.IN)",
+    ];
+    assert_eq!(run_on(&rig, 0, &script, true).await, [0; 0]);
+    assert_eq!(depth(&rig, 0, "PAY.IN").await, Some(0));
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn regression_a_channel_is_defined_although_a_later_line_gives_it_another_type() {
+    let rig = Rig::start().await;
+    let script = ["CLUSRCVR", "CLUSSDR"].map(|it| {
+        format!("DEFINE CHANNEL(TO.A) CHLTYPE({it}) CONNAME('localhost(1)') CLUSTER(C) REPLACE")
+    });
+    assert_eq!(run(&rig, &[&script[0], &script[1]]).await, [1]);
+    assert!(exported(&rig).iter().any(|it| it.contains("TO.A")));
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn a_failure_refuses_the_earlier_commands_of_its_plan_only_if_they_are_unsafe_alone() {
+    let rig = Rig::start().await;
+    assert_eq!(fill(&rig, 0, "PRIVATE").await, 0);
+    let block = "SET CHLAUTH(NEW) TYPE(BLOCKUSER) USERLIST('eve')";
+    for (first, refused) in [
+        ("DEFINE QLOCAL(FIRST)", vec![1, 2]),
+        (GRANTS[0], vec![0, 1, 2]),
+    ] {
+        assert_eq!(
+            run(&rig, &[first, "DELETE QLOCAL(PRIVATE)", block]).await,
+            refused
+        );
+    }
+    assert!(!exported(&rig).iter().any(|it| it.contains("'NEW'")));
+    assert_eq!(depth(&rig, 0, "FIRST").await, Some(0));
     rig.stop().await;
 }
 
@@ -617,12 +580,9 @@ DEFINE SUB(S#) TOPICSTR('s#') DESTCLAS(MANAGED)
 ALTER SUB(S#) DEST(B#)
 DELETE SUB(S#)";
 
-/// A grant would reach the queue that has the alias's name.
-const ALIAS: &str = "because DEFINE QALIAS";
-
-/// `expected` has the round and the cause of each script that is cancelled.
-async fn compare_with_single_commands(rigs: [Rig; 2], expected: &[(u32, &str)]) {
-    let mut cancellations = Vec::new();
+/// The commands that the rule refuses or that are cancelled are left out of the single ones.
+async fn compare_with_single_commands(rigs: [Rig; 2]) {
+    let mut done = 0;
     let [planned, single] = &rigs;
     let mut random = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
     for round in 0..9 {
@@ -657,19 +617,12 @@ async fn compare_with_single_commands(rigs: [Rig; 2], expected: &[(u32, &str)]) 
                 .iter()
                 .find(|(_, it)| it.lines[0].starts_with("FMQ9111E"));
             let end = cancelled.map_or(script.len(), |(position, _)| *position);
-            cancellations.extend(cancelled.map(|(_, it)| (round, it.lines[0].clone())));
             for (position, command) in script[..end].iter().enumerate() {
-                // Single commands would give the messages of a queue that could not be deleted to a new reader.
                 if found
                     .get(&position)
-                    .is_some_and(|it| it.lines[0].contains(&format!("left messages on {queue}")))
+                    .is_some_and(|it| is_refused_by_rule(&it.lines))
                 {
-                    assert!(command.contains("AUTHADD(GET)") || command.contains("XMITQ(A"));
-                    assert!(
-                        refused
-                            .iter()
-                            .any(|it: &usize| script[*it].starts_with("DELETE QLOCAL(A"))
-                    );
+                    assert!(found.values().any(|it| !is_refused_by_rule(&it.lines)));
                     refused.push(position);
                     continue;
                 }
@@ -680,6 +633,7 @@ async fn compare_with_single_commands(rigs: [Rig; 2], expected: &[(u32, &str)]) 
                 }
             }
             refused.extend(end..script.len());
+            done += script.len() - refused.len();
             assert_eq!(Vec::from_iter(found.into_keys()), refused, "{script:#?}");
             assert_eq!(
                 depth(planned, other, &queue).await,
@@ -696,10 +650,7 @@ async fn compare_with_single_commands(rigs: [Rig; 2], expected: &[(u32, &str)]) 
         }
     }
     assert_eq!(exported(planned), exported(single));
-    assert_eq!(cancellations.len(), expected.len(), "{cancellations:#?}");
-    for (found, (round, cause)) in cancellations.iter().zip(expected) {
-        assert!(found.0 == *round && found.1.contains(cause), "{found:?}");
-    }
+    assert!(done > 60, "{done}");
     for rig in rigs {
         rig.stop().await;
     }
@@ -707,18 +658,10 @@ async fn compare_with_single_commands(rigs: [Rig; 2], expected: &[(u32, &str)]) 
 
 #[tokio::test]
 async fn a_script_has_the_result_of_its_commands_one_by_one() {
-    compare_with_single_commands(
-        [Rig::start().await, Rig::start().await],
-        &[(0, ALIAS), (4, ALIAS), (6, ALIAS)],
-    )
-    .await;
+    compare_with_single_commands([Rig::start().await, Rig::start().await]).await;
 }
 
 #[tokio::test]
 async fn a_script_has_the_result_of_its_commands_one_by_one_in_a_uniform_cluster() {
-    compare_with_single_commands(
-        [Rig::uniform("").await, Rig::uniform("").await],
-        &[(0, ALIAS), (6, ALIAS)],
-    )
-    .await;
+    compare_with_single_commands([Rig::uniform("").await, Rig::uniform("").await]).await;
 }

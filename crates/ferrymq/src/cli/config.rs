@@ -32,7 +32,7 @@ pub(crate) enum ConfigCommand {
         /// Show and check the changes without applying them
         #[arg(long)]
         dry_run: bool,
-        /// Until an upgrade is confirmed, make the changes one by one even if a part of them could expose or lose messages
+        /// Has no effect, because a plan always takes effect whole
         #[arg(long)]
         allow_partial: bool,
     },

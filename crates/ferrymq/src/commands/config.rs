@@ -2,7 +2,6 @@
 
 mod apply;
 mod import;
-mod runner;
 
 use std::path::Path;
 
@@ -19,7 +18,6 @@ use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry};
 use crate::output::plural;
 use crate::text_input::read_text;
-use runner::Runner;
 
 pub(crate) async fn run(
     invocation: &mut Invocation,
@@ -34,8 +32,8 @@ pub(crate) async fn run(
             plan,
             based_on,
             dry_run,
-            allow_partial,
-        } => apply::run(invocation, &plan, based_on, dry_run, allow_partial).await,
+            allow_partial: _,
+        } => apply::run(invocation, &plan, based_on, dry_run).await,
         ConfigCommand::Import {
             from,
             file,

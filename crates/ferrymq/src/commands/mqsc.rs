@@ -1,7 +1,6 @@
 //! `ferrymq mqsc`: scripts, single commands, a shell.
 
 mod editor;
-mod leftovers;
 mod postponed;
 mod shell;
 
@@ -11,7 +10,7 @@ use ferrymq_client::admin_wire::{DisplayedObject, RunMqscResponse};
 use ferrymq_client::{COMMANDS_TOGETHER_MAX, ClientError};
 use ferrymq_conversion::text_file::Syntax;
 use ferrymq_mqsc::{
-    Answer, Place, Report, RunOrder, ScriptError, ScriptGuard, ScriptReader, Statement, parse,
+    Answer, FailureRule, Place, Report, RunOrder, ScriptError, ScriptReader, Statement, parse,
 };
 use serde::Serialize;
 use serde_json::{Map, Value};
@@ -24,7 +23,6 @@ use crate::failure::Failure;
 use crate::input;
 use crate::invocation::{Connected, Invocation, Retry};
 use crate::text_input::{read_text, script_lines, stdin_is_file};
-use leftovers::LeftoverGuard;
 use postponed::Postponed;
 
 /// The name of the queue manager in the report if nobody said it.
@@ -134,8 +132,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: MqscArgs) -> Result<(
         commands: Vec::new(),
         upcoming: VecDeque::new(),
         ahead: VecDeque::new(),
-        guard: ScriptGuard::default(),
-        leftovers: LeftoverGuard::default(),
+        rule: FailureRule::default(),
         ended: false,
         is_shell,
         seen: Seen::default(),
@@ -171,8 +168,7 @@ struct Script {
     upcoming: VecDeque<String>,
     /// Answers to the first of them.
     ahead: VecDeque<RunMqscResponse>,
-    guard: ScriptGuard,
-    leftovers: LeftoverGuard,
+    rule: FailureRule,
     /// `END` was read.
     ended: bool,
     /// Whether a person types: nothing is gathered for a report then.
@@ -212,15 +208,8 @@ async fn whole(
             if let Some(end) = script.upcoming.iter().position(|it| is_end(it)) {
                 script.upcoming.truncate(end);
             }
-            if let Some(connected) = &script.connected {
+            if script.connected.is_some() {
                 postponed.arrange(&mut script.upcoming);
-                Box::pin(script.leftovers.look_ahead(
-                    connected,
-                    script.commands.len(),
-                    &script.upcoming,
-                    lines.may_have_more(),
-                ))
-                .await;
             }
         }
         let Some((line, fed, is_continued)) = read.pop_front() else {
@@ -346,7 +335,7 @@ impl Script {
         if let Some(response) = self.ahead.pop_front() {
             return Ok(self.keep(command, &response));
         }
-        if let Some(refusal) = Box::pin(self.refusal(invocation, &command)).await? {
+        if let Some(refusal) = self.rule.refusal(&command) {
             self.answer(command, &refusal);
             return Ok(false);
         }
@@ -360,8 +349,7 @@ impl Script {
                 if defines(statement)
                     && self.connected.is_some()
                     && !self.is_shell
-                    && !self.leftovers.is_active()
-                    && !self.leftovers.needs_result(&command) =>
+                    && !self.rule.has_failed() =>
             {
                 let response = self.define(invocation, &command).await?;
                 return Ok(self.keep(command, &response));
@@ -398,41 +386,6 @@ impl Script {
         Ok(self.keep(command, &response))
     }
 
-    /// The answer to a command that earlier failures have made unsafe.
-    async fn refusal(
-        &mut self,
-        invocation: &Invocation,
-        command: &str,
-    ) -> Result<Option<Answer>, Failure> {
-        let Some(connected) = self
-            .connected
-            .as_ref()
-            .filter(|_| !self.is_shell && !is_end(command))
-        else {
-            return Ok(None);
-        };
-        let refusal = self.guard.refusal(command);
-        if self.guard.is_interrupted() {
-            return Ok(refusal);
-        }
-        let noted = self
-            .leftovers
-            .note(invocation, connected, &self.commands)
-            .await;
-        noted.map_err(|it| it.after(format!("{} commands processed; the last may have left messages, and the rest cannot be checked", self.commands.len())))?;
-        if refusal.is_some() {
-            return Ok(refusal);
-        }
-        let next = command.to_owned();
-        self.leftovers
-            .refuse(
-                invocation,
-                connected,
-                core::iter::once(&next).chain(&self.upcoming),
-            )
-            .await
-    }
-
     /// Makes a definition, and with it those that follow it, whose answers are kept for their turn.
     async fn define(
         &mut self,
@@ -444,9 +397,7 @@ impl Script {
         let mut bytes = command.len();
         let following = self.upcoming.iter().take_while(|next| {
             bytes = bytes.saturating_add(next.len());
-            bytes <= BYTES_TOGETHER_MAX
-                && parse(next).is_ok_and(|next| defines(&next))
-                && !self.leftovers.needs_result(next)
+            bytes <= BYTES_TOGETHER_MAX && parse(next).is_ok_and(|next| defines(&next))
         });
         let together = core::iter::once(command).chain(following.map(String::as_str));
         let together = together.take(COMMANDS_TOGETHER_MAX).map(str::to_owned);
@@ -475,7 +426,11 @@ impl Script {
     /// Adds an answer to the report. Returns whether the command was done.
     fn keep(&mut self, command: String, response: &RunMqscResponse) -> bool {
         let reason = ferrymq_types::ReasonCode::new(response.reason);
-        self.guard.note(&command, reason, &response.lines);
+        // A person sees each answer before the next command.
+        if self.connected.is_some() && !self.is_shell {
+            self.rule
+                .note(&command, reason, &response.lines, &self.upcoming);
+        }
         let failed = response.reason != 0 || response.completion_code == 2;
         self.report
             .lines(&response.lines, response.syntax_error, failed);

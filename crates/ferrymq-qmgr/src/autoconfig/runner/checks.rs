@@ -1,9 +1,6 @@
-//! Decides whether startup scripts may run, and whether the queue manager may serve after them.
+//! Decides whether startup scripts may run.
 
-use ferrymq_mqsc::{ScriptGuard, emptied_queue, parse};
-
-use super::{Ending, Runner, Scripts, Skip};
-use crate::autoconfig::early_grants::EarlyGrants;
+use super::{Ending, Runner, Scripts};
 use crate::autoconfig::skipped_purges::exposure;
 use crate::commands::stages::{Rules, StageResult};
 use crate::error::RunError;
@@ -54,8 +51,8 @@ impl Runner<'_> {
                 None => self.unfinished.save(&self.written).map(|()| None),
             };
         }
-        self.progress.add_refusals(result.refusals);
         if self.rules.is_strict && result.missed.is_some() {
+            self.progress.add_refusals(result.refusals);
             return Ok(Some(Ending::Refused));
         }
         // Scripts that open nothing must run, because they may revoke access.
@@ -63,80 +60,18 @@ impl Runner<'_> {
             .or(result.missed)
             .filter(|_| was_unsafe || result.forecast.opens);
         if let Some(cause) = missed.or(result.forecast.exposure).or(left_open) {
+            self.progress.add_refusals(result.refusals);
             return Ok(Some(Ending::Cancelled(cause)));
         }
-        Ok(match Box::pin(self.find_early_grants()).await {
-            Ok(grants) => Box::pin(self.mark_if_unsafe(result.forecast.must_finish, grants))
-                .await
-                .err(),
-            Err(cause) => Some(Ending::Cancelled(cause)),
-        })
-    }
-
-    /// The error says why the scripts must not run.
-    async fn find_early_grants(&self) -> Result<EarlyGrants, String> {
-        let spared = (0..self.written.len())
-            .filter(|it| self.skip(*it, &ScriptGuard::default()) == Some(Skip::Precaution));
-        let written = self
-            .written
-            .iter()
-            .map(|it| self.progress.moves.continued(it));
-        EarlyGrants::find(
-            self.server,
-            self.name,
-            written.collect(),
-            &self.commands,
-            spared.collect(),
-        )
-        .await
-    }
-
-    /// Keeps a single copy from serving before the end of its scripts, if they pass through an unsafe state or have an early grant.
-    async fn mark_if_unsafe(
-        &mut self,
-        must_finish: bool,
-        grants: EarlyGrants,
-    ) -> Result<(), Ending> {
-        let unsaved = |cause| {
-            Ending::Cancelled(format!(
+        // The file keeps a single copy from serving before the end of its scripts.
+        if result.forecast.must_finish
+            && let Err(cause) = self.unfinished.save(&self.written)
+        {
+            return Ok(Some(Ending::Cancelled(format!(
                 "they grant access before they restrict it or empty its queue, and their progress cannot be saved ({cause}). Check the disk and its free space"
-            ))
-        };
-        self.progress.is_otherwise_safe = !(must_finish || self.must_finish());
-        if !grants.is_empty() {
-            // Without a majority, it serves with its earlier definitions instead of waiting.
-            if !self.unfinished.exists() {
-                self.server
-                    .host()
-                    .metadata()
-                    .current()
-                    .await
-                    .map_err(|it| Ending::Interrupted(it.reason()))?;
-            }
-            self.progress.early_grants.add(grants);
-            self.unfinished.save(&self.written).map_err(unsaved)?;
-            self.file.save(&self.progress).map_err(unsaved)?;
-        } else if must_finish {
-            self.unfinished.save(&self.written).map_err(unsaved)?;
+            ))));
         }
-        Ok(())
-    }
-
-    pub(super) async fn check_early_grants(&self) -> Option<Ending> {
-        let local = self.server.queue_managers().local(self.name);
-        let exposure = self.progress.early_grants.exposure(local.as_ref()).await?;
-        let failed = self.progress.refusals.iter().find(|(position, _)| {
-            self.written
-                .get(**position)
-                .is_some_and(|it| parse(it).is_ok_and(|it| emptied_queue(&it).is_some()))
-        });
-        let failure = failed
-            .map(|(_, it)| format!(" ({})", it.lines.join(" ")))
-            .unwrap_or_default();
-        Some(Ending::Cancelled(format!(
-            "{exposure}{failure}. Edit the scripts to MOVE the messages to a queue with room, or to revoke that access and then delete {}",
-            self.unfinished.path().display()
-        )))
+        Ok(None)
     }
 
     async fn check_spared_queues(&self) -> Option<Ending> {

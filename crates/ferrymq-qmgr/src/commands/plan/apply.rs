@@ -1,7 +1,7 @@
 //! Runs a plan: checks it, prepares its subscriptions, closes its queues and senders, and proposes it as one entry of the log.
 
 use ferrymq_metadata::{Dependency, Plan, ProposeError};
-use ferrymq_mqsc::{Answer, without_secrets};
+use ferrymq_mqsc::{Answer, authentication_warning, without_secrets};
 use ferrymq_objects::OperatorMessage;
 use ferrymq_types::ReasonCode;
 use tokio::sync::MutexGuard;
@@ -115,7 +115,9 @@ async fn commit(executor: &Executor<'_>, entry: &Plan, checked: &Checked) -> Res
 
 /// The definitions have changed by now, so a failure is only a warning.
 pub(super) async fn follow_up(executor: &Executor<'_>, needs: &Needs) -> Vec<OperatorMessage> {
-    let mut remarks = Vec::new();
+    let objects = executor.objects();
+    let mut actions = needs.for_authentication.iter();
+    let mut remarks = Vec::from_iter(actions.find_map(|it| authentication_warning(&objects, it)));
     let unfinished = |step: &str, cause: String| OperatorMessage {
         id: "FMQ8307W",
         text: format!("The plan was applied, but {step} failed: {cause}"),

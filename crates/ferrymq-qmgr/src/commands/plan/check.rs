@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use ferrymq_engine::FALLBACK_QUEUE;
 use ferrymq_metadata::{Dependency, Plan, PlanWriter, Preconditions, ProposeError};
-use ferrymq_mqsc::{Answer, Statement};
+use ferrymq_mqsc::{Answer, Statement, sets_authentication};
 use ferrymq_objects::{
     Action, Applied, CommandError, DefinitionKey, Definitions, DeleteKind, KeptKind, KeptName,
     ObjectKind, QueueManager, RETAINED_QUEUE,
@@ -66,6 +66,7 @@ pub(super) struct Needs {
     pub(super) new_subscriptions: Vec<Applied>,
     pub(super) sets_uniform_cluster: bool,
     pub(super) for_dead_letters: Vec<Action>,
+    pub(super) for_authentication: Vec<Action>,
     /// A publication may have created the queue of retained publications. It is then dynamic, and no part of the definitions.
     pub(super) for_retained_queue: Vec<Action>,
 }
@@ -100,6 +101,9 @@ impl Needs {
             }
         ) {
             self.new_subscriptions.push(applied);
+        }
+        if sets_authentication(&action) {
+            self.for_authentication.push(action.clone());
         }
         if action.sets_uniform_cluster() {
             self.sets_uniform_cluster = true;
@@ -287,8 +291,10 @@ impl Check<'_> {
 
         let command = self.executor.command(action)?;
         let index = self.definitions.applied_index.saturating_add(1);
-        let applied = self.definitions.apply(index, &command);
-        let applied = applied.map_err(|error| self.refusal(&error))?;
+        let applied = match self.definitions.apply(index, &command) {
+            Err(error) if statement.ignores(error.reason()) => return Ok(()),
+            result => result.map_err(|error| self.refusal(&error))?,
+        };
         if is_dynamic {
             self.needs.for_retained_queue.push(command.action);
             return Ok(());

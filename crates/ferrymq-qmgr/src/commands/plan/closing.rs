@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use ferrymq_engine::{ClientRequest, Reply, Request};
 use ferrymq_mqsc::Answer;
-use ferrymq_objects::Command;
 use ferrymq_types::{QueueName, ReasonCode};
 
 use super::{Failure, Refusals, collect_refusals};
@@ -61,10 +60,6 @@ impl Executor<'_> {
         };
         let here = call.clone().answer(&self.local.handle).await;
         here.map_err(|failure| Answer::failed(failure.reason, name))?;
-        // Members of release 0.2.0 cannot be asked without closing the queue.
-        if self.definitions().command_version < Command::VERSION_OF_HOMES {
-            return Ok(());
-        }
         let replication = self.server.replication();
         let answers = replication.ask_members(others.names(), 0, &call).await;
         for (member, answer) in others.names().iter().zip(answers) {

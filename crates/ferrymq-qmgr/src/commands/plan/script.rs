@@ -2,17 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use ferrymq_metadata::{PROPOSED_TOGETHER_MAX, ProposeError};
-use ferrymq_mqsc::{Answer, ScriptGuard, Statement, definitions, parse, without_secrets};
-use ferrymq_objects::{Command, Definitions, OperatorMessage};
+use ferrymq_mqsc::{Answer, Statement, definitions, parse, without_secrets};
+use ferrymq_objects::{Definitions, OperatorMessage};
 use ferrymq_proto::status::CallError;
-use ferrymq_types::{QueueManagerName, ReasonCode, mqrccf};
+use ferrymq_types::{QueueManagerName, ReasonCode};
 use tracing::warn;
 
 use super::check::{self, Checked, Purpose};
 use super::{Failure, PlanCall, Refusals, apply};
 use crate::commands::stages::StageFailures;
-use crate::commands::{EVERYTHING, Executor, note, run_all};
+use crate::commands::{EVERYTHING, Executor, note};
 use crate::error::call_error_with;
 
 /// Members that start together run the same scripts, and each one that commits makes the others repeat.
@@ -68,27 +67,11 @@ impl Executor<'_> {
         refused.extend(candidates.renumber(early));
         // After a late refusal, the others may not be final.
         if late.is_empty() {
-            for (position, answer) in &refused {
-                failures.note(*position, answer);
-            }
-            let mut withheld = failures.withheld(0).await;
+            let mut withheld = failures.note_plan(&refused).await;
             withheld.retain(|it, _| candidates.positions.binary_search(it).is_ok());
             Failure::unless_empty(Vec::from_iter(withheld))?;
         }
         let may_apply = late.is_empty() && !failures.has_ended();
-        // A deletion that runs singly may yet fail, and later commands then find its object and records.
-        if may_apply
-            && obstacle(&checked).is_some()
-            && let Some((deletion, _)) = commands
-                .numbered()
-                .find(|(position, it)| deletes(it) && !refused.contains_key(position))
-        {
-            refused.retain(|position, it| {
-                *position < deletion
-                    || ![ReasonCode::UNKNOWN_OBJECT_NAME, mqrccf::CHANNEL_NOT_FOUND]
-                        .contains(&it.reason)
-            });
-        }
         let accepted = commands.without(&refused);
         if let Err(error) = current {
             // After a power cut, the first node has no majority, and its unchanged scripts must still start their channels.
@@ -98,17 +81,12 @@ impl Executor<'_> {
         } else if !late.is_empty() {
             return Err(Failure::Refused(candidates.renumber(late)));
         } else if may_apply {
-            let failed = match Box::pin(accepted.call(self).commit(
-                checked,
-                &accepted.positions,
-                failures,
-            ))
-            .await
-            {
-                Err(Failure::Refused(late)) => Err(Failure::Refused(accepted.renumber(late))),
-                other => other,
-            };
-            refused.extend(failed?);
+            match Box::pin(accepted.call(self).commit(checked)).await {
+                Err(Failure::Refused(late)) => {
+                    return Err(Failure::Refused(accepted.renumber(late)));
+                }
+                other => other?,
+            }
         }
         for (position, command) in commands.numbered() {
             if let Some(answer) = refused.get(&position) {
@@ -121,28 +99,18 @@ impl Executor<'_> {
 }
 
 impl PlanCall<'_> {
-    /// Returns the commands that failed although others were applied, by their `positions` in the script.
-    async fn commit(
-        &self,
-        checked: Checked,
-        positions: &[usize],
-        failures: &mut StageFailures<'_>,
-    ) -> Result<Refusals, Failure> {
-        let Some(obstacle) = obstacle(&checked) else {
-            drop(checked);
-            self.log_warnings(&self.apply(&self.local.handle.ended()).await?);
-            return Ok(Vec::new());
-        };
-        // Even a script that ends where it began may pass through states that expose messages.
-        if self.skip_unchanged(&checked).await {
-            return Ok(Vec::new());
+    async fn commit(&self, checked: Checked) -> Result<(), Failure> {
+        if let Err(error) = &checked.entry {
+            let is_skipped = self.skip_unchanged(&checked).await;
+            return if is_skipped {
+                Ok(())
+            } else {
+                Err(error.clone().into())
+            };
         }
         drop(checked);
-        let cluster = self.local.handle.objects().attributes.uniform_cluster();
-        if self.commands.len() > 1 && (cluster.is_some() || self.local.handle.is_replicated()) {
-            warn!(id = "FMQ9104W", qmgr = %self.local.handle.name(), "the definitions of the startup scripts take effect one by one, because {obstacle}");
-        }
-        Box::pin(self.run_one_by_one(positions, failures)).await
+        self.log_warnings(&self.apply(&self.local.handle.ended()).await?);
+        Ok(())
     }
 
     /// Returns whether the commands change no definition. They then only have their effects on messages.
@@ -156,56 +124,10 @@ impl PlanCall<'_> {
         true
     }
 
-    async fn run_one_by_one(
-        &self,
-        positions: &[usize],
-        failures: &mut StageFailures<'_>,
-    ) -> Result<Refusals, Failure> {
-        let (mut guard, mut refusals) = (ScriptGuard::default(), Vec::new());
-        let numbered = Vec::from_iter(positions.iter().copied().zip(self.commands.iter().cloned()));
-        // An application can make a deletion fail after its check.
-        let parts = numbered.split_inclusive(|(_, it)| deletes(it));
-        for some in Vec::from_iter(parts.flat_map(|it| it.chunks(PROPOSED_TOGETHER_MAX))) {
-            let mut withheld = failures.withheld(some.first().map_or(0, |it| it.0)).await;
-            if failures.has_ended() {
-                break;
-            }
-            let wanted = some.iter().filter(|(it, _)| !withheld.contains_key(it));
-            let wanted = Vec::from_iter(wanted.map(|(_, it)| it.clone()));
-            let batch = run_all(self.server, self.local, &wanted, self.who, None, self.seen);
-            let mut batch = Box::pin(batch).await.into_iter();
-            for (position, command) in some {
-                let Some(answer) = withheld.remove(position).or_else(|| batch.next()) else {
-                    break;
-                };
-                guard.note(command, answer.reason, &answer.lines);
-                if guard.is_interrupted() {
-                    return Err(Failure::whole(answer.reason, answer.lines.join(" ")));
-                }
-                if !answer.is_done() {
-                    failures.note(*position, &answer);
-                    refusals.push((*position, answer));
-                }
-            }
-        }
-        Ok(refusals)
-    }
-
     fn log_warnings(&self, remarks: &[OperatorMessage]) {
         for remark in remarks.iter().filter(|it| it.id.ends_with('W')) {
             warn!(id = "FMQ9106W", qmgr = %self.local.handle.name(), "startup scripts: {remark}");
         }
-    }
-}
-
-/// Why the commands cannot be one plan.
-const fn obstacle(checked: &Checked) -> Option<&'static str> {
-    if checked.after.command_version < Command::VERSION_OF_PLANS {
-        Some("the upgrade is not confirmed")
-    } else if matches!(checked.entry, Err(ProposeError::TooLarge { .. })) {
-        Some("they exceed the size of a plan")
-    } else {
-        None
     }
 }
 

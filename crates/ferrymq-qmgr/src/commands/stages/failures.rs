@@ -1,122 +1,108 @@
-//! Decides what the refused commands of a stage mean for the rest of the scripts.
+//! Applies the rule for failures to the commands from a stage on. Positions count from the first command of the stage.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ferrymq_mqsc::{Answer, Remainder, Restrictions, ScriptFailures, is_interruption};
+use ferrymq_mqsc::{Answer, FailureRule, is_interruption, may_end_at};
 use ferrymq_objects::QueueManager;
 
-use super::{History, Rules, describe_missed, quoted};
+use super::{Rules, describe_missed};
 use crate::queue_managers::LocalQueueManager;
 
-/// Positions count from the first command of the stage.
 pub(in crate::commands) struct StageFailures<'a> {
     commands: &'a [String],
     rules: Rules,
     before: Arc<QueueManager>,
-    /// `None` once no further command may run.
-    script: Option<Box<ScriptFailures>>,
-    /// The position of the stage in `script`.
-    start: usize,
+    rule: FailureRule,
+    /// The position of the command whose failure has set off the rule.
+    failed: Option<usize>,
+    /// The earlier commands of the plan are unsafe without the later ones, so the rule covers them too.
+    covers_plan: bool,
+    /// No further command may run.
+    has_ended: bool,
     missed: Option<String>,
 }
 
 impl<'a> StageFailures<'a> {
-    /// Without the `earlier` failures, it compares with the current definitions.
-    pub(super) fn new(
-        local: &LocalQueueManager,
-        commands: &'a [String],
-        rules: Rules,
-        history: &History,
-        earlier: Option<Box<ScriptFailures>>,
-    ) -> Self {
-        let before = local.handle.objects();
-        let mut stopped = local.channels.stopped();
-        stopped.retain(|it| !history.stopped.contains(&it.to_string()));
-        let script = earlier.unwrap_or_else(|| {
-            let restrictions = Restrictions::after(&before, commands, &history.earlier);
-            Box::new(ScriptFailures::at_startup(restrictions, stopped))
-        });
+    pub(super) fn new(local: &LocalQueueManager, commands: &'a [String], rules: Rules) -> Self {
         Self {
             commands,
             rules,
-            before,
-            start: script.position_of_rest(commands.len()),
-            script: Some(script),
+            before: local.handle.objects(),
+            rule: FailureRule::default(),
+            failed: None,
+            covers_plan: false,
+            has_ended: false,
             missed: None,
         }
     }
 
-    pub(in crate::commands) fn note(&mut self, position: usize, refusal: &Answer) {
-        let (rules, command, reason) = (self.rules, self.commands.get(position), refusal.reason);
-        if is_interruption(reason) || (rules.is_fatal(reason) && rules.is_failure(command, reason))
-        {
-            self.script = None;
-        } else if let Some(script) = self.script.as_mut().filter(|_| !rules.is_strict) {
-            let is_missed = script.note(&self.before, self.start.saturating_add(position), reason);
-            if is_missed && rules.must_finish {
-                self.missed = command.map(|it| describe_missed(it, refusal));
-                self.script = None;
+    /// Takes an answer. A plan finds its refusals in any order, and the first by position counts.
+    pub(super) fn note(&mut self, position: usize, answer: &Answer) {
+        let Some([command, later @ ..]) = self.commands.get(position..) else {
+            return;
+        };
+        let (rules, reason) = (self.rules, answer.reason);
+        self.has_ended |=
+            is_interruption(reason) || (rules.is_strict && rules.is_failure(Some(command), reason));
+        if self.covers_plan || self.failed.is_some_and(|it| it <= position) {
+            return;
+        }
+        let mut rule = FailureRule::default();
+        rule.note(command, reason, &answer.lines, later);
+        if rule.has_failed() {
+            (self.rule, self.failed) = (rule, Some(position));
+            if rules.must_finish && !self.has_ended {
+                (self.missed, self.has_ended) = (Some(describe_missed(command, answer)), true);
             }
         }
     }
 
-    pub(super) fn note_remainder(&mut self, position: usize, written: &str, remainder: Remainder) {
-        if let Some(script) = &mut self.script {
-            script.note_remainder(self.start.saturating_add(position), written, remainder);
+    /// Takes the commands that a plan would refuse. If one sets off the rule, returns it and those that the rule refuses.
+    pub(in crate::commands) async fn note_plan(
+        &mut self,
+        refused: &BTreeMap<usize, Answer>,
+    ) -> BTreeMap<usize, Answer> {
+        let earlier = self.failed;
+        for (position, answer) in refused {
+            self.note(*position, answer);
         }
+        let Some(failed) = self.failed.filter(|_| !self.has_ended) else {
+            return BTreeMap::new();
+        };
+        if self.failed != earlier {
+            let (before, commands) = (self.before.clone(), self.commands.to_vec());
+            let is_safe =
+                tokio::task::spawn_blocking(move || may_end_at(&before, &commands, failed));
+            self.covers_plan = !is_safe.await.unwrap_or(false);
+        }
+        let mut withheld = self.withheld();
+        withheld.extend(refused.get(&failed).map(|it| (failed, it.clone())));
+        withheld
     }
 
-    pub(super) fn stop_instead(&self, position: usize) -> Option<String> {
-        self.script
-            .as_ref()?
-            .stop_instead(self.start.saturating_add(position))
+    /// The answer to give in place of running a command.
+    pub(super) fn refusal(&self, position: usize) -> Option<Answer> {
+        let failed = self.failed?;
+        let is_covered = position > failed || (position < failed && self.covers_plan);
+        self.rule
+            .refusal(self.commands.get(position).filter(|_| is_covered)?)
+    }
+
+    /// The answers to give in place of running commands, in this stage and all later ones.
+    pub(super) fn withheld(&self) -> BTreeMap<usize, Answer> {
+        let positions = 0..self.commands.len();
+        positions
+            .filter_map(|it| Some((it, self.refusal(it)?)))
+            .collect()
     }
 
     pub(in crate::commands) const fn has_ended(&self) -> bool {
-        self.script.is_none()
+        self.has_ended
     }
 
-    /// The description of a restriction that has ended the stage, and the failures for the next stage.
-    pub(super) fn finish(self) -> (Option<String>, Option<Box<ScriptFailures>>) {
-        (self.missed, self.script)
-    }
-
-    /// The answers to give in place of running commands. The definitions before `next` have taken effect.
-    pub(in crate::commands) async fn withheld(&mut self, next: usize) -> BTreeMap<usize, Answer> {
-        if let Some(mut script) = self.script.take() {
-            let next = self.start.saturating_add(next);
-            let update = tokio::task::spawn_blocking(move || {
-                script.update(next);
-                script
-            });
-            match update.await {
-                // The withheld commands may include the restriction that has to apply.
-                Ok(script) => match script
-                    .refusal_for_leftovers()
-                    .filter(|_| self.rules.must_finish && !self.rules.is_strict)
-                {
-                    Some((command, cause)) => {
-                        self.missed = Some(format!(
-                            "{} is refused: {cause}. Remove that command until the queue is empty",
-                            quoted(command)
-                        ))
-                    }
-                    None => self.script = Some(script),
-                },
-                Err(error) => {
-                    self.missed = Some(format!(
-                        "their commands could not be checked ({error}). Report this"
-                    ))
-                }
-            }
-        }
-        let withheld = self
-            .script
-            .iter()
-            .flat_map(|it| it.withheld().range(self.start..));
-        withheld
-            .map(|(position, it)| (position.saturating_sub(self.start), it.clone()))
-            .collect()
+    /// Describes the failure that has ended scripts which must finish.
+    pub(super) fn into_missed(self) -> Option<String> {
+        self.missed
     }
 }

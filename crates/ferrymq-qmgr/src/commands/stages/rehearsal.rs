@@ -1,14 +1,15 @@
 //! Tries all stages of startup scripts on a copy of the definitions, to find a failing restriction or an unsafe state before the first runs.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ferrymq_engine::Failure;
 use ferrymq_metadata::PlanWriter;
 use ferrymq_mqsc::{
-    Answer, InterimAccess, Restrictions, Statement, emptied_queue, opens_anything, parse,
+    ALREADY_EXISTS, Answer, InterimAccess, OTHER_TYPE, Protection, Statement, emptied_queue,
+    gains_reader, lacks_restriction, opens_anything, parse, queue_to_empty,
 };
-use ferrymq_objects::{Action, Command, Definitions, DeleteKind, ObjectKind, QueueManager};
+use ferrymq_objects::{Action, Command, Definitions, QueueManager};
 use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
 
 use super::{Order, Refusal, Rules, StageResult, describe_missed, number, quoted};
@@ -22,7 +23,7 @@ pub(crate) struct Forecast {
     /// Describes an unsafe state of a queue manager that serves meanwhile, or of a channel that sends.
     #[prost(string, optional, tag = "1")]
     pub(crate) exposure: Option<String>,
-    /// The single copy that runs them would pass through an unsafe state.
+    /// The single copy that runs them would pass through an unsafe state, or give a queue a reader before it is emptied.
     #[prost(bool, tag = "2")]
     pub(crate) must_finish: bool,
     /// A restriction is missing, and they do something that may need it.
@@ -33,7 +34,7 @@ pub(crate) struct Forecast {
     pub(crate) left_open: Option<String>,
 }
 
-/// The refusals of the result are those of restrictions, and of removals of records that must stay.
+/// The refusals of the result are those of restrictions.
 ///
 /// # Errors
 /// The scripts are unsafe by definitions that may be out of date.
@@ -46,15 +47,8 @@ pub(super) async fn run(
     // A node that has just started may be behind.
     let current = Box::pin(executor.server.host().metadata().current()).await;
     let (mut script, mut result) = (Script::new(executor.definitions()), StageResult::default());
-    let before = script
-        .before
-        .queue_managers
-        .get(executor.name())
-        .cloned()
-        .ok_or_else(unexpected)?;
-    let restrictions = Restrictions::new(&before, commands);
-    let mut last_separator = 0;
-    for (position, text) in (0..).zip(commands) {
+    let statements = Vec::from_iter(commands.iter().flat_map(|it| parse(it)));
+    for (position, text) in commands.iter().enumerate() {
         let Ok(statement) = parse(text) else { continue };
         let is_alone = matches!(Box::pin(executor.order(text)).await?, Order::Alone);
         let objects = script
@@ -64,41 +58,22 @@ pub(super) async fn run(
             .cloned()
             .ok_or_else(unexpected)?;
         if is_alone {
-            last_separator = position;
             script.separate(text);
         }
-        if result.refusals.contains_key(&position) {
-            continue;
-        }
-        let mut withheld = BTreeMap::new();
         if let Err(answer) = Box::pin(script.add(executor, &objects, &statement)).await {
-            withheld = restrictions.withheld(text, answer.reason);
-            if restrictions.is_missed(&objects, text, answer.reason)
-                || (rules.is_strict && !withheld.is_empty())
+            let (reason, later) = (answer.reason, commands.iter().skip(position).skip(1));
+            let is_taken = ALREADY_EXISTS.contains(&reason) || OTHER_TYPE.contains(&reason);
+            if Protection::missed(text, reason, &answer.lines, later)
+                == Some(Protection::Restriction)
+                || (is_taken && lacks_restriction(&objects, &statement, &statements))
             {
                 result
                     .missed
                     .get_or_insert_with(|| describe_missed(text, &answer));
                 result
                     .refusals
-                    .insert(position, Refusal::new(answer.reason, answer.lines));
+                    .insert(number(position), Refusal::new(reason, answer.lines));
             }
-        } else if matches!(
-            statement,
-            Statement::Delete {
-                kind: DeleteKind::Kind(ObjectKind::LocalQueue),
-                ..
-            }
-        ) {
-            // If it fails after all, the removals of earlier stages cannot be taken back.
-            withheld = restrictions.withheld(text, ReasonCode::Q_NOT_EMPTY);
-            withheld.retain(|other, _| number(*other) < last_separator);
-        }
-        // With `strict`, a failed deletion ends the scripts.
-        for (other, it) in withheld.into_iter().filter(|_| !rules.is_strict) {
-            result
-                .refusals
-                .insert(number(other), Refusal::new(it.reason, it.lines));
         }
         if is_alone && statement.action().is_some() {
             script.separate(text);
@@ -145,6 +120,8 @@ struct Script {
     last: Stage,
     /// The definitions of an unfinished run of other scripts.
     replaced: Vec<Command>,
+    /// Each queue with messages that is to be emptied, and the definitions at that command.
+    to_empty: Vec<(QueueName, Arc<QueueManager>)>,
     emptied: BTreeSet<QueueName>,
     /// It moves messages, or starts a channel that is stopped.
     releases_messages: bool,
@@ -158,6 +135,7 @@ impl Script {
             stages: Vec::new(),
             last: Stage::default(),
             replaced: Vec::new(),
+            to_empty: Vec::new(),
             emptied: BTreeSet::new(),
             releases_messages: false,
         }
@@ -171,11 +149,19 @@ impl Script {
     async fn add(
         &mut self,
         executor: &Executor<'_>,
-        objects: &QueueManager,
+        objects: &Arc<QueueManager>,
         statement: &Statement,
     ) -> Result<(), Box<Answer>> {
         let local = executor.local;
         self.emptied.extend(emptied_queue(statement));
+        if let Some(queue) = queue_to_empty(statement)
+            && matches!(depth(local, &queue).await, Ok(1..))
+        {
+            self.to_empty.push((queue.clone(), objects.clone()));
+            if !self.emptied.contains(&queue) {
+                return Err(Answer::failed(ReasonCode::Q_NOT_EMPTY, queue.as_str()).into());
+            }
+        }
         match statement {
             Statement::NotSupported { what } if !Answer::not_supported(what).is_done() => {
                 return Err(Answer::not_supported(what).into());
@@ -193,18 +179,6 @@ impl Script {
             }
             Statement::StartChannel { name, .. } => {
                 self.releases_messages |= local.channels.is_stopped(name)
-            }
-            Statement::Delete {
-                kind: DeleteKind::Kind(ObjectKind::LocalQueue),
-                name,
-                ..
-            } => {
-                if let Ok(queue) = QueueName::new(name)
-                    && !self.emptied.contains(&queue)
-                    && matches!(depth(local, &queue).await, Ok(1..))
-                {
-                    return Err(Answer::failed(ReasonCode::Q_NOT_EMPTY, name).into());
-                }
             }
             _ => {}
         }
@@ -236,8 +210,12 @@ impl Script {
             .queue_managers
             .get(me)
             .zip(self.after.queue_managers.get(me));
+        let grants_early = change.is_some_and(|(before, _)| {
+            let mut to_empty = self.to_empty.iter();
+            !is_serving && to_empty.any(|(queue, state)| gains_reader(before, state, queue))
+        });
         Forecast {
-            must_finish,
+            must_finish: must_finish || grants_early,
             exposure: own.or_else(|| {
                 self.other_members(me)
                     .find_map(|it| self.exposure(it, true))
@@ -296,15 +274,15 @@ impl Script {
             Definitions::clone(&self.before),
         );
         for stage in self.stages.iter().chain([&self.last]) {
-            let obstacle = stage.obstacle(&state);
+            let is_split = stage.is_split(&state);
             for command in &stage.accepted {
                 drop(apply(&mut state, command));
-                if let Some(obstacle) = obstacle
+                if is_split
                     && let Err(exposed) =
                         check(&mut access, &*own(&state)?, command.action.key().as_slice())
                 {
                     return Some(format!(
-                        "{exposed} on {name} while the definitions take effect one by one. {obstacle}, or put restrictions before grants"
+                        "{exposed} on {name} while the definitions take effect in parts. Shorten the scripts, or put restrictions before grants"
                     ));
                 }
             }
@@ -325,18 +303,15 @@ impl Script {
 }
 
 impl Stage {
-    /// If it will run command by command, what would make it one plan.
-    fn obstacle(&self, before: &Definitions) -> Option<&'static str> {
-        let me = &self.accepted.first()?.queue_manager;
+    /// Whether it is too large for one plan, and will take effect in parts.
+    fn is_split(&self, before: &Definitions) -> bool {
         let plan = || {
             let mut plan = PlanWriter::new()?;
             self.accepted.iter().try_for_each(|it| plan.push(it))?;
             plan.finish(0)
         };
-        let remedy = if before.command_version < Command::VERSION_OF_PLANS {
-            "Start every node and confirm the upgrade"
-        } else {
-            plan().err().map(|_| "Shorten the scripts")?
+        let Some(first) = self.accepted.first().filter(|_| plan().is_err()) else {
+            return false;
         };
         let mut after = before.clone();
         for command in &self.accepted {
@@ -349,7 +324,7 @@ impl Stage {
             )
         };
         // Otherwise it is skipped.
-        (self.accepted.iter().any(deletes) || !is_unchanged(me, before, &after)).then_some(remedy)
+        self.accepted.iter().any(deletes) || !is_unchanged(&first.queue_manager, before, &after)
     }
 }
 

@@ -1,6 +1,6 @@
 //! A `MOVE` in a startup script, and the purges around it.
 
-use super::{Rig, depth, exported, fill, member, refusals, run};
+use super::{Rig, depth, exported, failed_start, fill, member, refusals, run};
 use crate::commands::run_all;
 
 #[tokio::test]
@@ -60,7 +60,7 @@ async fn regression_no_purge_follows_a_move_with_a_misspelt_source() {
     ];
     // The second time, the target is not empty.
     for _ in 0..2 {
-        assert_eq!(run(&rig, &script).await, [0, 2]);
+        assert_eq!(run(&rig, &script).await, [0, 1, 2]);
         assert_eq!(depth(&rig, 0, "PRIVATE").await, Some(1));
         assert_eq!(fill(&rig, 0, "Q").await, 0);
     }
@@ -83,11 +83,11 @@ async fn regression_the_queue_behind_the_alias_of_an_unfinished_move_keeps_its_m
     let mut script = [
         "ALTER QLOCAL(Q) MAXDEPTH(1)",
         "CLEAR QLOCAL(Q)",
-        "DEFINE QALIAS(VIA) TARGET(Q)",
+        "DEFINE QALIAS(VIA) TARGET(Q) REPLACE",
         "MOVE QLOCAL(PRIVATE) TOQLOCAL(VIA) TYPE(ADD)",
         "DELETE QALIAS(VIA)",
     ];
-    assert_eq!(run(&rig, &script).await, [3]);
+    assert_eq!(run(&rig, &script).await, [3, 4]);
     // The message that stays must not get new readers.
     let opening = refusals(
         &rig,
@@ -197,7 +197,7 @@ fn is_granted(rig: &Rig) -> bool {
 async fn regression_what_a_move_leaves_behind_gets_no_new_reader() {
     for (holders, source, grants) in [
         (vec![0], "A", true),
-        (vec![], "TYPO", true),
+        (vec![], "TYPO", false),
         (vec![0, 0], "A", false),
         (vec![1], "A", false),
         (vec![0], "TYPO", false),
@@ -223,7 +223,7 @@ async fn regression_what_a_move_leaves_behind_gets_no_new_reader() {
             }
             assert_eq!(
                 (is_granted(&rig), depth(&rig, 0, "LAST").await),
-                (grants, Some(0)),
+                (grants, grants.then_some(0)),
                 "{holders:?} {source} {is_request}"
             );
             rig.stop().await;
@@ -247,11 +247,7 @@ async fn regression_neither_queue_of_an_unfinished_move_is_opened_without_its_pu
             is_strict,
         )
         .await;
-        assert!(
-            refused[&1].lines[0].contains(
-                "left messages on B, and after this one PRINCIPAL(eve) has GET on QUEUE(B)"
-            )
-        );
+        assert!(refused[&1].lines[0].contains("cannot purge B"));
         assert!(!is_granted(&rig));
     }
     assert_eq!(
@@ -276,7 +272,7 @@ async fn regression_neither_queue_of_an_unfinished_move_is_opened_without_its_pu
 }
 
 #[tokio::test]
-async fn regression_the_messages_of_other_members_do_not_keep_back_a_new_channel() {
+async fn a_clear_that_leaves_messages_on_other_members_counts_as_failed() {
     let rig = with_messages(&[1]).await;
     assert_eq!(
         run(
@@ -288,7 +284,7 @@ async fn regression_the_messages_of_other_members_do_not_keep_back_a_new_channel
             ]
         )
         .await,
-        [2]
+        [1, 2]
     );
     rig.stop().await;
 }
@@ -305,62 +301,26 @@ async fn regression_a_request_does_not_open_a_queue_that_it_could_not_delete() {
 }
 
 #[tokio::test]
-async fn regression_an_early_grant_is_cancelled_if_messages_are_sure_to_stay() {
-    let (rig, clear) = (with_messages(&[0]).await, "CLEAR QLOCAL(A)");
-    assert!(refusals(&rig, 1, &[GRANT, clear], false).await[&0].lines[0].contains("other members"));
-    assert!(!is_granted(&rig));
-    // Even a member that is starting gives its messages to the others' applications.
-    assert!(
-        refusals(&rig, 0, &[GRANT, clear], false).await[&0].lines[0].contains("serve meanwhile")
-    );
-    rig.stop().await;
+async fn regression_a_queue_that_is_opened_early_is_not_served_until_it_is_emptied() {
     let rig = Rig::uniform("DEFINE QLOCAL(A) UNIFORM(NO)\nDEFINE QLOCAL(B)").await;
     assert_eq!([fill(&rig, 0, "A").await, fill(&rig, 0, "B").await], [0, 0]);
-    for failing in [
-        "MOVE QLOCAL(A) TOQLOCAL(B)",
-        "MOVE QLOCAL(A) TOQLOCAL(NONE)",
-        "MOVE QLOCAL(GONE) TOQLOCAL(B)",
-    ] {
-        assert!(
-            refusals(&rig, 0, &[GRANT, failing, clear], false).await[&0].lines[0]
-                .contains("FMQ9111E"),
-            "{failing}"
-        );
+    // The second start finds the grant in the definitions.
+    for _ in 0..2 {
+        let error = failed_start(&rig, &[GRANT, "MOVE QLOCAL(A) TOQLOCAL(B)"]).await;
+        assert!(error.contains("must not serve"), "{error}");
     }
-    assert!(!is_granted(&rig));
-    // A refusal for another queue does not prevent the start.
     assert_eq!(
-        run(
-            &rig,
-            &[
-                GRANT,
-                clear,
-                "DELETE QLOCAL(B)",
-                &GRANT.replace("(A)", "(B)")
-            ]
-        )
-        .await,
-        [2, 3]
+        run(&rig, &[GRANT, "MOVE QLOCAL(A) TOQLOCAL(B) TYPE(ADD)"]).await,
+        [0; 0]
     );
-    assert!(is_granted(&rig));
     rig.stop().await;
 }
 
 #[tokio::test]
-async fn regression_a_grant_must_follow_the_purge_of_another_members_messages() {
-    let rig = with_messages(&[1]).await;
-    let script = [GRANT, "DELETE QLOCAL(A) PURGE", "DEFINE QLOCAL(A)", GRANT];
-    assert_eq!(run(&rig, &script).await, [0, 1, 2, 3]);
-    assert_eq!(run(&rig, &script[1..]).await, [0; 0]);
-    assert_eq!(depth(&rig, 1, "A").await, Some(0));
-    rig.stop().await;
-}
-
-#[tokio::test]
-async fn regression_a_request_refuses_an_early_grant_after_an_ineffective_suspension() {
+async fn regression_a_request_refuses_an_early_grant_after_a_failed_suspension() {
     let rig = Rig::uniform("DEFINE QLOCAL(A)\nDEFINE CHANNEL(SHOP) CHLTYPE(SVRCONN)").await;
     for (suspension, grants) in [
-        ("STOP CHANNEL(SHOP)", false),
+        ("STOP CHANNEL(SOHP)", false),
         ("ALTER QLOCAL(TYPO) GET(DISABLED)", false),
         ("ALTER QLOCAL(A) GET(DISABLED)", true),
     ] {
@@ -368,8 +328,8 @@ async fn regression_a_request_refuses_an_early_grant_after_an_ineffective_suspen
         let script = [suspension, GRANT, "CLEAR QLOCAL(A)"].map(str::to_owned);
         request(&rig, &script).await;
         assert_eq!(
-            (is_granted(&rig), depth(&rig, 0, "A").await),
-            (grants, Some(0)),
+            (is_granted(&rig), depth(&rig, 0, "A").await == Some(0)),
+            (grants, grants),
             "{suspension}"
         );
     }

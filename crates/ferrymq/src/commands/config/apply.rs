@@ -1,7 +1,5 @@
 //! `ferrymq config apply`. The queue manager checks the plan, and then makes all its changes or none.
 
-mod stepwise;
-
 use std::time::Duration;
 
 use ferrymq_client::admin_wire::RunMqscResponse;
@@ -27,7 +25,6 @@ pub(super) async fn run(
     args: &PlanArgs,
     based_on: Option<u64>,
     dry_run: bool,
-    allow_partial: bool,
 ) -> Result<(), Failure> {
     let (connected, before, changes, version) = planned(invocation, args).await?;
     let based_on = based_on.unwrap_or(version);
@@ -42,7 +39,7 @@ pub(super) async fn run(
             .collect(),
     );
     // Other changes may rely on the deletion of a queue that stays, so the rest is checked again.
-    let (remarks, is_stepwise) = loop {
+    let remarks = loop {
         let refused = plan.refused();
         let checked = Box::pin(plan.check(invocation, &connected, based_on)).await?;
         plan.keep_protecting_records(&before);
@@ -50,9 +47,6 @@ pub(super) async fn run(
             break checked;
         }
     };
-    if is_stepwise && !plan.0.iter().any(Step::blocks) {
-        stepwise::prepare(&mut plan, &before, allow_partial)?;
-    }
     for remark in remarks.iter().filter(|_| dry_run) {
         invocation.output.remark(remark);
     }
@@ -69,8 +63,7 @@ pub(super) async fn run(
         if removed > 0 && !invocation.options.yes {
             confirm(invocation, removed)?;
         }
-        result =
-            Box::pin(plan.execute(invocation, connected, &before, based_on, allow_partial)).await;
+        result = Box::pin(plan.execute(invocation, &connected, based_on)).await;
         invocation.done = None;
     }
     let changes: Vec<_> = plan.0.iter().map(Step::document).collect();
@@ -190,33 +183,28 @@ impl Plan {
             .ok_or(ClientError::UnexpectedAnswer)
     }
 
-    /// Returns the node's remarks, and whether the commands must run one by one.
+    /// Returns the node's remarks.
     async fn check(
         &mut self,
         invocation: &Invocation,
         connected: &Connected,
         based_on: u64,
-    ) -> Result<(Vec<String>, bool), Failure> {
+    ) -> Result<Vec<String>, Failure> {
         let (steps, statements) = self.statements();
         if steps.is_empty() {
-            return Ok((Vec::new(), false));
+            return Ok(Vec::new());
         }
         let commands = statements.iter().map(ToString::to_string).collect();
         let client = client_for_plan(invocation, connected, steps.len());
         let (admin, seen) = (client.admin(), seen(based_on));
-        let Some(report) = admin
+        let report = admin
             .check_plan(&connected.queue_manager(), commands, seen)
-            .await?
-        else {
-            invocation.output.remark(
-                "warning: the node's release cannot check a plan, so it may still refuse a change",
-            );
-            return Ok((Vec::new(), true));
-        };
+            .await?;
+        let report = report.ok_or(ClientError::UnexpectedAnswer)?;
         for (index, answer) in report.refusals {
             self.step(steps.get(index))?.refusal = Some(answer);
         }
-        Ok((report.remarks, report.is_stepwise))
+        Ok(report.remarks)
     }
 
     /// The steps, not refused so far, that would open a queue that stays.
@@ -261,17 +249,15 @@ impl Plan {
     async fn execute(
         &mut self,
         invocation: &mut Invocation,
-        connected: Connected,
-        before: &Rehearsal,
+        connected: &Connected,
         based_on: u64,
-        allow_partial: bool,
     ) -> Result<(), Failure> {
         let (steps, statements) = self.statements();
         if steps.is_empty() {
             return Ok(());
         }
         let commands = statements.into_iter().map(|it| it.to_string()).collect();
-        let client = client_for_plan(invocation, &connected, steps.len());
+        let client = client_for_plan(invocation, connected, steps.len());
         let (admin, queue_manager) = (client.admin(), connected.queue_manager());
         // For Ctrl-C and a timeout.
         invocation.done = Some(UNKNOWN.to_owned());
@@ -279,15 +265,7 @@ impl Plan {
             .apply_plan(&queue_manager, commands, seen(based_on))
             .await
         {
-            Ok(Some(report)) => report,
-            Ok(None) => {
-                // A node other than the one that checked the plan may be answering.
-                stepwise::prepare(self, before, allow_partial)?;
-                if self.0.iter().any(Step::blocks) {
-                    return Ok(());
-                }
-                return stepwise::execute(self, invocation, connected, before, based_on).await;
-            }
+            Ok(report) => report.ok_or(ClientError::UnexpectedAnswer)?,
             Err(error) => return Err(unanswered(invocation, error)),
         };
         for remark in &report.remarks {

@@ -4,28 +4,38 @@ mod execution;
 mod restrictions;
 mod stages;
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
+use ferrymq_client::admin_wire::RunMqscResponse;
 use ferrymq_conversion::text_file::Syntax;
 use ferrymq_mqsc::{
-    Judgement, Product, Rehearsal, Restrictions, RunOrder, Statement, Translated, Verdict,
-    inherited_access, newly_exposed, newly_withheld, read_script, translate,
+    Product, Rehearsal, RunOrder, Statement, Translated, Verdict, inherited_access, is_ignorable,
+    is_refused_by_rule, newly_exposed, newly_withheld, read_script, translate,
 };
 use ferrymq_objects::{AuthorityChange, QueueManager, quote};
+use ferrymq_types::ReasonCode;
 use serde::Serialize;
 
 use super::{LineDocument, read_text, rehearsal};
 use crate::cli::Origin;
-use crate::commands::sugar::queue_manager_name;
+use crate::commands::sugar::{queue_manager_name, succeeded};
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};
 use crate::output::Output;
 use execution::Execution;
-use restrictions::Forecast;
 
 const UNFINISHED: &str = "the file may be partly imported; check which commands have run, and run the rest, including any MOVE and START";
 
 const INHERITED: &str = "nothing is imported, because users would have more access than the script gives them. Accept that with --keep-grants, or revoke it, also in objects.mqsc. First give the queues, topics, routes and reply queues in use their own records, as in definitions.md; otherwise calls are refused and channels dead-letter messages (2035)";
+
+const FAILING_RESTRICTION: &str =
+    "nothing is imported while a command that controls access fails; correct or remove it";
+
+const UNSAFE_ORDER: &str = "nothing is imported, because the order of the commands could expose messages; if applications and channels are stopped, `ferrymq mqsc -f` can run them";
+
+/// The verdict on a command that was not tried.
+const NOT_RUN: &str = "not run";
 
 #[derive(Debug, Serialize)]
 struct ImportDocument {
@@ -34,6 +44,7 @@ struct ImportDocument {
     ignored: usize,
     unsupported: usize,
     wrong: usize,
+    not_run: usize,
     dry_run: bool,
     /// No command has run, because the script could expose messages.
     cancelled: bool,
@@ -96,30 +107,26 @@ pub(super) async fn run(
         Translated::Command { command, .. } => Some(command.clone()),
         Translated::Left { .. } => None,
     }));
-    let written = Vec::from_iter(steps.iter().map(|it| text_of(it).to_owned()));
-    let restrictions = Restrictions::new(definitions.queue_manager(), &written);
     let node = match &target {
         Some((connected, _)) => {
             Box::pin(restrictions::ask_node(invocation, connected, &script)).await?
         }
         None => restrictions::NodeCheck::default(),
     };
-    let forecast = match from {
-        Origin::Ibm => restrictions::forecast(node.refusals, &definitions, &script, &restrictions),
-        Origin::Activemq | Origin::Artemis => Forecast::default(),
+    let failing = match from {
+        Origin::Ibm => restrictions::failing(node.refusals, &definitions, &script),
+        Origin::Activemq | Origin::Artemis => BTreeMap::new(),
     };
-    target.take_if(|_| !forecast.missed.is_empty());
+    let mut cancellation = (!failing.is_empty()).then_some(FAILING_RESTRICTION);
+    target.take_if(|_| cancellation.is_some());
     let original = definitions.clone();
-    let (mut lines, statements) = judge(from, steps, &mut definitions, &forecast);
+    let (mut lines, statements) = judge(from, steps, &mut definitions, failing);
     let mut furthest = 0;
     for (line, position) in lines.iter_mut().zip(&positions) {
         line.remarks
             .extend((*position < furthest).then(|| RunOrder::REMARK.to_owned()));
         furthest = furthest.max(*position);
     }
-    let mut cancellation = (!forecast.missed.is_empty()).then_some(
-        "nothing is imported while a command that controls access fails; correct or remove it",
-    );
     let mut execution = None;
     if let Some(target) = target {
         if matches!(from, Origin::Ibm) {
@@ -132,48 +139,32 @@ pub(super) async fn run(
             objects.attributes.name = name;
         }
         let original = Rehearsal::of(&objects);
-        match stages::atomic_stages(&original, &definitions, &statements, node.takes_plans) {
-            Ok(stages) => {
-                execution = Some(
-                    Box::pin(Execution::new(
-                        invocation,
-                        target,
-                        &original,
-                        &statements,
-                        &written,
-                        stages,
-                    ))
-                    .await?,
-                );
-            }
+        match stages::atomic_stages(&original, &definitions, &statements, node.fits_plan) {
+            Ok(stages) => execution = Some(Execution::new(target, &statements, stages)),
             Err((position, why)) => {
                 if let Some(line) = lines.get_mut(position) {
-                    refuse(line, why);
+                    (line.verdict, line.remarks) = (Verdict::Wrong.word(), vec![why]);
                 }
-                cancellation = Some(
-                    "nothing is imported, because the order of the commands could expose messages; if applications and channels are stopped, `ferrymq mqsc -f` can run them",
-                );
+                cancellation = Some(UNSAFE_ORDER);
             }
-        }
-    }
-    for (position, (text, statement)) in written.iter().zip(&statements).enumerate() {
-        if let (Some(execution), None) = (&mut execution, statement) {
-            execution
-                .note_invalid(invocation, position, text, forecast.reason(position))
-                .await?;
         }
     }
     // For Ctrl-C and a timeout.
     invocation.done = execution.as_ref().map(|_| UNFINISHED.to_owned());
     let mut printed = Ok(());
-    for (position, (line, text)) in lines.iter_mut().zip(&written).enumerate() {
-        if let Some(execution) = &mut execution
-            && let Some(why) = execution
-                .run(invocation, position, text)
-                .await
-                .inspect_err(|_| invocation.output.remark(UNFINISHED))?
+    for (position, (line, statement)) in lines.iter_mut().zip(&statements).enumerate() {
+        if let Some(execution) = &mut execution {
+            let answer = execution.answer(invocation, position).await;
+            let answer = answer.inspect_err(|_| invocation.output.remark(UNFINISHED))?;
+            if let Some((statement, answer)) = statement.as_ref().zip(answer) {
+                take_answer(line, statement, &answer);
+            }
+        } else if !dry_run
+            && [Verdict::Accepted, Verdict::Ignored]
+                .map(Verdict::word)
+                .contains(&line.verdict)
         {
-            refuse(line, why);
+            line.verdict = NOT_RUN;
         }
         if invocation.output.is_text() {
             // A closed pipe must not end the import half way.
@@ -198,12 +189,12 @@ pub(super) async fn run(
     for warning in warnings {
         invocation.output.remark(&format!("warning: {warning}"));
     }
-    if let Some(remark) = cancellation {
+    if let Some(remark) = cancellation.filter(|_| dry_run) {
         invocation.output.remark(remark);
     }
     printed?;
     let lines = RunOrder::as_written(positions, lines);
-    finish(invocation, lines, dry_run, cancellation.is_some())
+    finish(invocation, lines, dry_run, cancellation)
 }
 
 /// Refuses an import whose objects would be open to more users than its own records allow.
@@ -244,59 +235,53 @@ fn print(invocation: &mut Invocation, line: &mut LineDocument) -> Result<(), Fai
     Ok(())
 }
 
-fn refuse(line: &mut LineDocument, why: String) {
-    (line.verdict, line.remarks) = (Verdict::Wrong.word(), vec![why]);
+/// The node's answer replaces the forecast.
+fn take_answer(line: &mut LineDocument, statement: &Statement, answer: &RunMqscResponse) {
+    if succeeded(answer) {
+        if line.verdict == Verdict::Wrong.word() {
+            (line.verdict, line.remarks) = (Verdict::Accepted.word(), Vec::new());
+        }
+        return;
+    }
+    if is_refused_by_rule(&answer.lines) {
+        line.verdict = NOT_RUN;
+    } else if !is_ignorable(statement, ReasonCode::new(answer.reason)) {
+        line.verdict = Verdict::Wrong.word();
+    }
+    line.remarks = vec![answer.lines.join(" ")];
 }
 
-/// Applies the steps to `definitions`. Returns the report of each, and its command if that is to run.
+/// Applies the steps to `definitions`. Returns the forecast for each, and its command if that is to be sent.
 fn judge(
     from: Origin,
     steps: Vec<Translated>,
     definitions: &mut Rehearsal,
-    forecast: &Forecast,
+    mut failing: BTreeMap<usize, Option<Vec<String>>>,
 ) -> (Vec<LineDocument>, Vec<Option<Statement>>) {
-    let original = definitions.clone();
     let judged = steps
         .into_iter()
         .enumerate()
         .map(|(position, step)| match step {
             Translated::Command { command, remarks } => {
-                let mut judgement = match forecast.refused.get(&position) {
-                    Some(answer) => Judgement {
-                        line: command.line,
-                        verdict: Verdict::Wrong,
-                        remarks: answer.clone(),
-                    },
-                    None => definitions.judge(&command),
-                };
-                // The record may remain, if the deletion of its queue fails. So the node decides.
-                if judgement.verdict == Verdict::Wrong
-                    && !forecast.refused.contains_key(&position)
-                    && matches!(
-                        command.statement,
-                        Ok(Statement::ChangeAuthorities {
-                            change: AuthorityChange::Delete,
-                            ..
-                        })
-                    )
-                {
-                    judgement = original.clone().judge(&command);
-                }
-                if forecast.missed.contains(&position) {
+                let mut judgement = definitions.judge(&command);
+                if let Some(answer) = failing.remove(&position) {
+                    if let Some(lines) = answer {
+                        (judgement.verdict, judgement.remarks) = (Verdict::Wrong, lines);
+                    }
                     judgement.remarks.insert(0, "it controls access".to_owned());
                 }
-                if judgement.verdict != Verdict::Wrong {
+                let is_wrong = judgement.verdict == Verdict::Wrong;
+                if !is_wrong {
                     judgement.remarks.extend(remarks);
                 }
                 // The user has not seen a generated command, so it is shown in full.
-                let text = match from {
-                    Origin::Ibm => command.summary(),
-                    Origin::Activemq | Origin::Artemis => command.text,
+                let (text, is_sent) = match from {
+                    Origin::Ibm => (command.summary(), true),
+                    Origin::Activemq | Origin::Artemis => (command.text, !is_wrong),
                 };
-                let statement = command.statement.ok().filter(|it| {
-                    matches!(judgement.verdict, Verdict::Accepted | Verdict::Ignored)
-                        && !matches!(it, Statement::NotSupported { .. })
-                });
+                let statement = command.statement.ok();
+                let statement =
+                    statement.filter(|it| is_sent && !matches!(it, Statement::NotSupported { .. }));
                 (LineDocument::new(judgement, text), statement)
             }
             Translated::Left { part, judgement } => (LineDocument::new(judgement, part), None),
@@ -308,14 +293,19 @@ fn finish(
     invocation: &mut Invocation,
     lines: Vec<LineDocument>,
     dry_run: bool,
-    cancelled: bool,
+    cancellation: Option<&str>,
 ) -> Result<(), Failure> {
-    let count = |verdict: Verdict| lines.iter().filter(|l| l.verdict == verdict.word()).count();
-    let [accepted, ignored, unsupported, wrong] = Verdict::ALL.map(count);
+    let count = |verdict: &str| lines.iter().filter(|it| it.verdict == verdict).count();
+    let [accepted, ignored, unsupported, wrong] = Verdict::ALL.map(|it| count(it.word()));
+    let (not_run, cancelled) = (count(NOT_RUN), cancellation.is_some());
+    let refusal = cancellation.filter(|_| !dry_run);
     if invocation.output.is_text() {
-        let text = format!(
-            "{accepted} accepted, {ignored} ignored, {unsupported} unsupported, {wrong} wrong"
-        );
+        let mut text = match refusal {
+            Some(_) => "nothing was imported: ".to_owned(),
+            None => format!("{accepted} accepted, {ignored} ignored, "),
+        };
+        text += &format!("{unsupported} unsupported, {wrong} wrong");
+        text.extend((not_run > 0).then(|| format!(", {not_run} not run")));
         invocation.output.line(&text)?;
     } else {
         invocation.output.document(&ImportDocument {
@@ -324,11 +314,14 @@ fn finish(
             ignored,
             unsupported,
             wrong,
+            not_run,
             dry_run,
             cancelled,
         })?;
     }
-    if unsupported == 0 && wrong == 0 && !cancelled {
+    if let Some(why) = refusal {
+        Err(invocation.output.refusal(&[], why))
+    } else if unsupported == 0 && wrong == 0 && not_run == 0 && !cancelled {
         Ok(())
     } else {
         Err(Failure::SomeCommandsFailed)

@@ -1,275 +1,261 @@
-//! Runs the commands of an import, without those that a failure makes unsafe.
+//! Runs the commands of an import in order: many in one request where that is safe, and an unsafe stage as one plan.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use ferrymq_mqsc::{
-    Rehearsal, Remainder, Restrictions, ScriptFailures, Statement, Suspensions, moves_to,
-    queue_to_empty,
-};
+use ferrymq_client::admin_wire::RunMqscResponse;
+use ferrymq_client::{COMMANDS_TOGETHER_MAX, ClientError};
+use ferrymq_mqsc::{FailureRule, Statement};
+use ferrymq_objects::{Action, DefinitionKey};
 use ferrymq_types::ReasonCode;
 
-use super::stages::{NO_PLANS, Stage};
-use crate::commands::config::Runner;
-use crate::commands::remainders::{count_unprotected, left_on};
+use super::stages::Stage;
+use crate::commands::config::apply::client_for_plan;
+use crate::commands::seen::Seen;
+use crate::commands::sugar::succeeded;
 use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation};
 
+/// A batch is closed once it has this many bytes, well below the size limit of a request.
+const BYTES_TOGETHER_MAX: usize = 1024 * 1024;
+
 pub(super) struct Execution<'a> {
-    runner: Runner,
+    connected: Connected,
+    seen: Seen,
+    /// `None` for a command that is not sent.
     script: &'a [Option<Statement>],
     stages: VecDeque<Stage>,
-    /// The commands that are in no stage, and are still to be answered by the runner.
-    singles: BTreeMap<usize, &'a Statement>,
-    /// With the commands that have succeeded.
-    reached: Rehearsal,
-    failures: ScriptFailures,
-    suspensions: Suspensions,
-    /// The invalid commands that `suspensions` does not have yet.
-    invalid: VecDeque<(usize, String, ReasonCode)>,
-    /// The positions of the commands that empty a queue.
-    emptying: BTreeSet<usize>,
-    has_new_failure: bool,
-    /// The refusal, if any, of each command of the current stage, and of those that are withheld.
-    results: BTreeMap<usize, Option<String>>,
+    /// Definitions that some command overwrites. Their commands go singly, because only a single command carries the version
+    /// that protects other people's changes.
+    overwritten: BTreeSet<DefinitionKey>,
+    rule: FailureRule,
+    /// The answers that have not had their turn, by position.
+    answers: BTreeMap<usize, RunMqscResponse>,
 }
 
 impl<'a> Execution<'a> {
-    /// `version` is that of `before`.
-    pub(super) async fn new(
-        invocation: &Invocation,
+    /// `version` is that of the definitions on which the commands are based.
+    pub(super) fn new(
         (connected, version): (Connected, u64),
-        before: &Rehearsal,
         script: &'a [Option<Statement>],
-        written: &[String],
         stages: Vec<Stage>,
-    ) -> Result<Self, Failure> {
-        let mut singles = BTreeMap::from_iter(
-            script
-                .iter()
-                .enumerate()
-                .filter_map(|(position, it)| Some((position, it.as_ref()?))),
-        );
-        for position in stages.iter().flatten() {
-            singles.remove(position);
-        }
-        let runner = Runner::new(
+    ) -> Self {
+        let actions = script.iter().flatten().filter_map(Statement::action);
+        let overwritten = actions.filter(Action::overwrites).filter_map(|it| it.key());
+        Self {
             connected,
-            version,
-            singles.values().copied().cloned().collect(),
-        );
-        let mut stopped = BTreeSet::new();
-        for statement in singles.values() {
-            if let Statement::StartChannel { name, .. } = statement
-                && runner.is_stopped(invocation, name).await?
-            {
-                stopped.insert(name.clone());
-            }
-        }
-        let texts = Vec::from_iter(
-            script
-                .iter()
-                .map(|it| it.as_ref().map(ToString::to_string).unwrap_or_default()),
-        );
-        let mut suspensions = Suspensions::default();
-        written.iter().for_each(|it| suspensions.read(it));
-        Ok(Self {
-            runner,
+            seen: Seen::all(version),
             script,
             stages: stages.into(),
-            singles,
-            reached: before.clone(),
-            failures: ScriptFailures::new(
-                Restrictions::new(before.queue_manager(), &texts),
-                stopped,
-            ),
-            suspensions,
-            invalid: VecDeque::new(),
-            emptying: (0..)
-                .zip(written)
-                .filter_map(|(position, it)| queue_to_empty(it).map(|_| position))
-                .collect(),
-            has_new_failure: false,
-            results: BTreeMap::new(),
-        })
+            overwritten: overwritten.collect(),
+            rule: FailureRule::default(),
+            answers: BTreeMap::new(),
+        }
     }
 
-    /// Takes each command in turn. Returns why it was refused, if it is valid and was.
-    pub(super) async fn run(
+    /// Takes each position in turn. Returns the answer to its command, unless that is not sent.
+    pub(super) async fn answer(
         &mut self,
         invocation: &Invocation,
         position: usize,
-        text: &str,
-    ) -> Result<Option<String>, Failure> {
+    ) -> Result<Option<RunMqscResponse>, Failure> {
         let Some(Some(statement)) = self.script.get(position) else {
-            self.runner.skip(text);
             return Ok(None);
         };
-        Box::pin(self.withhold_from(invocation, position)).await?;
         if let Some(stage) = self.stages.pop_front_if(|it| it.first() == Some(&position)) {
-            Box::pin(self.run_stage(invocation, position, stage)).await?;
+            Box::pin(self.run_stage(invocation, &stage)).await?;
+        } else if !(self.answers.contains_key(&position) || self.refuse(position, statement)) {
+            Box::pin(self.send(invocation, position, statement)).await?;
         }
-        let mut refusal = if self.singles.remove(&position).is_some() {
-            let text = &statement.to_string();
-            match Box::pin(self.runner.next_result(invocation)).await? {
-                Ok(lines) => {
-                    self.suspensions.note(text, ReasonCode::NONE);
-                    self.note_remainder(position, text, Remainder::of_answer(&lines));
-                    None
-                }
-                Err((reason, why)) => {
-                    self.note_refusal(position, reason);
-                    self.check_remainder(invocation, position, text).await?;
-                    Some(why)
-                }
-            }
+        let answer = self.answers.remove(&position);
+        Ok(Some(answer.ok_or(ClientError::UnexpectedAnswer)?))
+    }
+
+    /// Returns whether the rule refuses a command.
+    fn refuse(&mut self, position: usize, statement: &Statement) -> bool {
+        let Some(refusal) = self.rule.refusal(&statement.to_string()) else {
+            return false;
+        };
+        let answer = RunMqscResponse {
+            reason: refusal.reason.get(),
+            lines: refusal.lines,
+            ..RunMqscResponse::default()
+        };
+        self.answers.insert(position, answer);
+        true
+    }
+
+    fn note(&mut self, position: usize, statement: &Statement, answer: RunMqscResponse) {
+        if succeeded(&answer) {
+            self.seen.note(statement, &answer);
+        }
+        let later = self.script.iter().skip(position + 1).flatten();
+        let (command, reason) = (statement.to_string(), ReasonCode::new(answer.reason));
+        self.rule.note(
+            &command,
+            reason,
+            &answer.lines,
+            later.map(ToString::to_string),
+        );
+        self.answers.insert(position, answer);
+    }
+
+    async fn send(
+        &mut self,
+        invocation: &Invocation,
+        position: usize,
+        statement: &Statement,
+    ) -> Result<(), Failure> {
+        let client = invocation.client_for_one(&self.connected);
+        let (admin, queue_manager) = (client.admin(), self.connected.queue_manager());
+        let (mut sent, batch): (Vec<_>, Vec<_>) = self.batch_from(position).into_iter().unzip();
+        let answers = if batch.is_empty() {
+            sent.push((position, statement));
+            let (command, seen) = (statement.to_string(), self.seen.before(statement));
+            vec![
+                admin
+                    .run_mqsc_having_seen(&queue_manager, &command, seen)
+                    .await?,
+            ]
         } else {
-            self.results
-                .remove(&position)
-                .flatten()
-                .inspect(|_| self.runner.skip(&statement.to_string()))
+            admin.run_mqsc_commands(&queue_manager, batch).await?
         };
-        if let Some((why, stop)) = refusal.as_mut().zip(self.failures.stop_instead(position)) {
-            let connected = self.runner.connected();
-            let answer = invocation
-                .client_for_one(connected)
-                .admin()
-                .run_mqsc(&connected.queue_manager(), &stop)
-                .await?;
-            *why = format!("{why} {}", answer.lines.join(" "));
+        for ((position, statement), answer) in sent.into_iter().zip(answers) {
+            show_warnings(invocation, &answer.lines);
+            self.note(position, statement, answer);
         }
-        if let Some(action) = statement.action().filter(|_| refusal.is_none()) {
-            drop(self.reached.apply(action));
-        }
-        Ok(refusal)
+        Ok(())
     }
 
-    /// All invalid commands must come before the run, because a request can span them.
-    pub(super) async fn note_invalid(
-        &mut self,
-        invocation: &Invocation,
-        position: usize,
-        text: &str,
-        reason: ReasonCode,
-    ) -> Result<(), Failure> {
-        self.invalid.push_back((position, text.to_owned(), reason));
-        self.failures.note_omitted(position, text);
-        self.check_remainder(invocation, position, text).await
-    }
-
-    /// Takes a command that has failed, or is invalid.
-    async fn check_remainder(
-        &mut self,
-        invocation: &Invocation,
-        position: usize,
-        text: &str,
-    ) -> Result<(), Failure> {
-        let Some(queue) = queue_to_empty(text).filter(|_| !self.runner.is_interrupted()) else {
-            return Ok(());
-        };
-        // Only the moves before an invalid command are still to run.
-        let earlier = self.script.iter().take(position).flatten();
-        let found = if matches!(self.script.get(position), Some(None))
-            && moves_to(self.reached.clone(), earlier, &queue)
+    /// The next commands that only add definitions. The node applies the rule for failures among them.
+    fn batch_from(&self, first: usize) -> Vec<((usize, &'a Statement), String)> {
+        let end = self.stages.front().and_then(|it| it.first().copied());
+        let rest = self
+            .script
+            .iter()
+            .enumerate()
+            .take(end.unwrap_or(usize::MAX))
+            .skip(first);
+        let (mut batch, mut bytes) = (Vec::new(), 0);
+        for (position, statement) in
+            rest.filter_map(|(position, it)| Some((position, it.as_ref()?)))
         {
-            Remainder::Here
-        } else {
-            Box::pin(left_on(invocation, self.runner.connected(), &queue)).await?
-        };
-        self.note_remainder(position, text, found);
-        Ok(())
-    }
-
-    fn note_remainder(&mut self, position: usize, text: &str, remainder: Remainder) {
-        self.failures.note_remainder(position, text, remainder);
-        self.has_new_failure |= remainder != Remainder::Nothing;
-    }
-
-    /// Takes back the commands from `next` on that depend on the failures so far.
-    async fn withhold_from(&mut self, invocation: &Invocation, next: usize) -> Result<(), Failure> {
-        if self.runner.is_ahead() || self.runner.is_interrupted() {
-            return Ok(());
-        }
-        // One request can span an invalid suspension and the grant after it.
-        let end = self
-            .emptying
-            .range(next..)
-            .next()
-            .copied()
-            .unwrap_or_default();
-        while let Some((_, text, reason)) = self.invalid.pop_front_if(|(it, ..)| *it < end) {
-            self.suspensions.note_failure(&text, reason);
-        }
-        count_unprotected(invocation, self.runner.connected(), &mut self.suspensions).await?;
-        self.failures.note_suspensions(&self.suspensions);
-        if !std::mem::take(&mut self.has_new_failure) && self.suspensions.unprotected().is_empty() {
-            return Ok(());
-        }
-        self.failures.update(next);
-        let count = self.singles.len();
-        for (position, answer) in self.failures.withheld().range(next..) {
-            self.singles.remove(position);
-            self.results
-                .entry(*position)
-                .or_insert_with(|| Some(answer.lines.join(" ")));
-        }
-        if self.singles.len() < count {
-            self.runner
-                .narrow_to(self.singles.values().copied().cloned().collect());
-        }
-        Ok(())
-    }
-
-    /// Repeats the plan without its refused commands, and without those that depend on them.
-    async fn run_stage(
-        &mut self,
-        invocation: &Invocation,
-        first: usize,
-        stage: Stage,
-    ) -> Result<(), Failure> {
-        let script = self.script;
-        loop {
-            Box::pin(self.withhold_from(invocation, first)).await?;
-            let open = stage.iter().filter(|it| !self.results.contains_key(it));
-            let rest =
-                Vec::from_iter(open.filter_map(|it| Some((*it, script.get(*it)?.as_ref()?))));
-            if rest.is_empty() {
+            let key = statement.action().and_then(|it| it.key());
+            if key.is_none_or(|it| self.overwritten.contains(&it))
+                || self.rule.has_failed()
+                || batch.len() >= COMMANDS_TOGETHER_MAX
+                || bytes >= BYTES_TOGETHER_MAX
+            {
                 break;
+            }
+            let command = statement.to_string();
+            bytes += command.len();
+            batch.push(((position, statement), command));
+        }
+        batch
+    }
+
+    /// Repeats the plan without its refused commands. No part of it is known to be safe, so the rule covers its earlier commands too.
+    async fn run_stage(&mut self, invocation: &Invocation, stage: &[usize]) -> Result<(), Failure> {
+        let script = self.script;
+        let mut rest = Vec::from_iter(
+            stage
+                .iter()
+                .filter_map(|it| Some((*it, script.get(*it)?.as_ref()?))),
+        );
+        loop {
+            rest.retain(|(position, it)| {
+                !(self.answers.contains_key(position) || self.refuse(*position, it))
+            });
+            if rest.is_empty() {
+                return Ok(());
             }
             let statements = Vec::from_iter(rest.iter().map(|(_, it)| *it));
-            let Some(mut refusals) = self.runner.run_as_plan(invocation, &statements).await? else {
-                return Err(Failure::Usage(NO_PLANS.to_owned())
-                    .after(format!("{first} commands processed")));
-            };
+            let refusals = self.apply_plan(invocation, &statements).await?;
             if refusals.is_empty() {
-                self.results
-                    .extend(rest.iter().map(|(position, _)| (*position, None)));
-                break;
+                // Later commands may overwrite these, so they need the new version.
+                let (client, name) = (
+                    invocation.client_for_one(&self.connected),
+                    self.connected.queue_manager(),
+                );
+                let seen = client
+                    .admin()
+                    .run_mqsc(&name, "DISPLAY QMGR DESCR")
+                    .await?
+                    .seen;
+                for (position, statement) in rest {
+                    self.note(
+                        position,
+                        statement,
+                        RunMqscResponse {
+                            seen,
+                            ..RunMqscResponse::default()
+                        },
+                    );
+                }
+                return Ok(());
             }
-            let mut has_failed_deletion = false;
-            for (index, (position, statement)) in rest.into_iter().enumerate() {
-                if let Some((reason, why)) = refusals.remove(&index) {
-                    // The node may have checked it as if that deletion had run, so the next round checks it again.
-                    // That would not help a busy queue.
-                    if has_failed_deletion
-                        && ![ReasonCode::Q_NOT_EMPTY, ReasonCode::OBJECT_IN_USE].contains(&reason)
-                    {
-                        continue;
-                    }
-                    has_failed_deletion |= matches!(statement, Statement::Delete { .. });
-                    self.note_refusal(position, reason);
-                    self.results.insert(position, Some(why));
+            for (index, answer) in refusals {
+                let &(position, statement) =
+                    rest.get(index).ok_or(ClientError::UnexpectedAnswer)?;
+                self.note(position, statement, answer);
+                // The node may have checked the later ones as if this one had run.
+                if self.rule.has_failed() {
+                    break;
                 }
             }
         }
-        Ok(())
     }
 
-    fn note_refusal(&mut self, position: usize, reason: ReasonCode) {
-        if let Some(Some(statement)) = self.script.get(position) {
-            self.suspensions.note(&statement.to_string(), reason);
+    /// Applies all of `statements`, or returns the refusals by index.
+    async fn apply_plan(
+        &self,
+        invocation: &Invocation,
+        statements: &[&Statement],
+    ) -> Result<Vec<(usize, RunMqscResponse)>, Failure> {
+        let commands = Vec::from_iter(statements.iter().map(ToString::to_string));
+        let client = client_for_plan(invocation, &self.connected, commands.len());
+        let (admin, queue_manager) = (client.admin(), self.connected.queue_manager());
+        let seen = statements
+            .iter()
+            .filter_map(|it| self.seen.before(it))
+            .max();
+        // A plan has one base version, so commands that are based on an earlier one are checked against theirs.
+        let mut earlier: BTreeMap<u64, (Vec<usize>, Vec<String>)> = BTreeMap::new();
+        for (index, statement) in statements.iter().enumerate() {
+            if let Some(own) = self.seen.before(statement).filter(|it| Some(*it) < seen) {
+                earlier
+                    .entry(own)
+                    .or_default()
+                    .extend([(index, statement.to_string())]);
+            }
         }
-        self.failures
-            .note(self.reached.queue_manager(), position, reason);
-        self.has_new_failure = true;
+        for (own, (indexes, some)) in earlier {
+            let report = admin.check_plan(&queue_manager, some, Some(own)).await?;
+            let refusals = report.into_iter().flat_map(|it| it.refusals);
+            let conflicts =
+                refusals.filter(|(_, it)| it.reason == ReasonCode::CHANGED_MEANWHILE.get());
+            let conflicts = Vec::from_iter(
+                conflicts.filter_map(|(index, it)| Some((*indexes.get(index)?, it))),
+            );
+            if !conflicts.is_empty() {
+                return Ok(conflicts);
+            }
+        }
+        let report = admin.apply_plan(&queue_manager, commands, seen).await?;
+        let report = report.ok_or(ClientError::UnexpectedAnswer)?;
+        show_warnings(invocation, &report.remarks);
+        Ok(report.refusals)
+    }
+}
+
+/// Prints the warnings that are about messages.
+fn show_warnings(invocation: &Invocation, lines: &[String]) {
+    for line in lines {
+        if ["FMQ8304W", "FMQ8307W", "FMQ8314W", "FMQ8318W", "FMQ9760W"]
+            .iter()
+            .any(|id| line.starts_with(id))
+        {
+            invocation.output.remark(line);
+        }
     }
 }

@@ -1,10 +1,12 @@
-//! Finds the commands of an import that would fail, and without which the others could expose messages.
+//! Finds the restrictions of an import that are going to fail.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use ferrymq_mqsc::{Rehearsal, Restrictions, ScriptCommand, Statement, emptied_queue};
-use ferrymq_objects::Command;
-use ferrymq_types::{QueueName, ReasonCode, mqrccf};
+use ferrymq_client::ClientError;
+use ferrymq_mqsc::{
+    ALREADY_EXISTS, OTHER_TYPE, Protection, Rehearsal, ScriptCommand, Statement, lacks_restriction,
+};
+use ferrymq_types::{ReasonCode, mqrccf};
 
 use crate::commands::config::apply::client_for_plan;
 use crate::failure::Failure;
@@ -15,98 +17,56 @@ use crate::invocation::{Connected, Invocation};
 pub(super) struct NodeCheck {
     /// By position.
     pub(super) refusals: BTreeMap<usize, (ReasonCode, Vec<String>)>,
-    pub(super) takes_plans: bool,
+    /// Whether they fit into one plan.
+    pub(super) fits_plan: bool,
 }
 
-/// The failures that are known before the first command runs, by position.
-#[derive(Default)]
-pub(super) struct Forecast {
-    /// The restrictions that fail.
-    pub(super) missed: BTreeSet<usize>,
-    /// The causes that a rehearsal cannot find. These commands are not sent.
-    pub(super) refused: BTreeMap<usize, Vec<String>>,
-    reasons: BTreeMap<usize, ReasonCode>,
-}
-
-impl Forecast {
-    /// Why a command that is not sent would fail.
-    pub(super) fn reason(&self, position: usize) -> ReasonCode {
-        self.reasons
-            .get(&position)
-            .copied()
-            .unwrap_or(mqrccf::COMMAND_FAILED)
-    }
-}
-
-pub(super) fn forecast(
+/// The positions of the restrictions that fail, each with the node's answer if it has given one.
+pub(super) fn failing(
     mut refusals: BTreeMap<usize, (ReasonCode, Vec<String>)>,
     before: &Rehearsal,
     script: &[ScriptCommand],
-    restrictions: &Restrictions,
-) -> Forecast {
-    let (mut definitions, mut forecast) = (before.clone(), Forecast::default());
+) -> BTreeMap<usize, Option<Vec<String>>> {
+    let statements = Vec::from_iter(script.iter().flat_map(|it| it.statement.clone()));
+    let (mut definitions, mut found) = (before.clone(), BTreeMap::new());
     for (position, command) in script.iter().enumerate() {
-        let (reason, answer) = refusals
-            .remove(&position)
-            .unwrap_or_else(|| (rehearse(&mut definitions, command), Vec::new()));
-        if reason == ReasonCode::NONE {
+        let own = match &command.statement {
+            Ok(statement) => definitions.attempt(statement).err().map(|it| it.reason),
+            Err(_) => Some(mqrccf::COMMAND_FAILED),
+        };
+        let (reason, answer) = refusals.remove(&position).unzip();
+        let Some(reason) = reason.or(own) else {
             continue;
+        };
+        let later = script.iter().skip(position + 1).map(|it| &it.text);
+        let is_taken = ALREADY_EXISTS.contains(&reason) || OTHER_TYPE.contains(&reason);
+        let lacks =
+            |it| is_taken && lacks_restriction(definitions.queue_manager(), it, &statements);
+        if Protection::missed(&command.text, reason, &[], later) == Some(Protection::Restriction)
+            || command.statement.as_ref().is_ok_and(lacks)
+        {
+            found.insert(position, answer);
         }
-        forecast.reasons.insert(position, reason);
-        if restrictions.is_missed(definitions.queue_manager(), &command.text, reason) {
-            forecast.missed.insert(position);
-        } else if !answer.is_empty() && reason != ReasonCode::Q_NOT_EMPTY {
-            // The node has not seen the script's other commands, such as a STOP that frees the object.
-            rehearse(&mut definitions, command);
-            continue;
-        }
-        let withheld = restrictions.withheld(&command.text, reason);
-        forecast
-            .refused
-            .extend(withheld.into_iter().map(|(other, it)| (other, it.lines)));
-        forecast
-            .refused
-            .extend((!answer.is_empty()).then_some((position, answer)));
     }
-    forecast
+    found
 }
 
-fn rehearse(definitions: &mut Rehearsal, command: &ScriptCommand) -> ReasonCode {
-    command
-        .statement
-        .as_ref()
-        .map_or(mqrccf::COMMAND_FAILED, |it| definitions.attempt(it))
-}
-
-/// The node checks the definitions as a plan. One of release 0.2.0 cannot, but is known to refuse the commands of later releases.
+/// The node checks the definitions as a plan.
 pub(super) async fn ask_node(
     invocation: &Invocation,
     connected: &Connected,
     script: &[ScriptCommand],
 ) -> Result<NodeCheck, Failure> {
-    let (mut steps, mut plan, mut emptied) = (Vec::new(), Vec::new(), BTreeSet::new());
-    let mut too_new = BTreeMap::new();
+    let (mut positions, mut plan) = (Vec::new(), Vec::new());
     for (position, command) in script.iter().enumerate() {
         let Ok(mut statement) = command.statement.clone() else {
             continue;
         };
-        emptied.extend(emptied_queue(&statement));
-        let is_emptied = matches!(
-            &statement,
-            Statement::Define { name, .. } | Statement::Alter { name, .. } | Statement::Delete { name, .. }
-                if QueueName::new(name).is_ok_and(|it| emptied.contains(&it))
-        );
         if let Statement::Delete { purge, .. } = &mut statement {
             *purge = false;
         }
-        if let Some(action) = statement.action() {
-            if action.suited_to(Command::VERSION_OF_PLANS - 1).version()
-                >= Command::VERSION_OF_PLANS
-            {
-                let why = "The node's release does not support this command. Upgrade all nodes and run `ferrymq cluster upgrade --confirm`.";
-                too_new.insert(position, (ReasonCode::NODES_TOO_OLD, vec![why.to_owned()]));
-            }
-            steps.push((position, is_emptied));
+        if statement.action().is_some() {
+            positions.push(position);
             plan.push(statement.to_string());
         }
     }
@@ -117,32 +77,24 @@ pub(super) async fn ask_node(
         .await
     {
         // The size is checked last, so no command is refused.
-        Err(error) if error.reason() == ReasonCode::LIMIT_EXCEEDED => None,
-        Ok(None) => {
-            return Ok(NodeCheck {
-                refusals: too_new,
-                takes_plans: false,
-            });
+        Err(error) if error.reason() == ReasonCode::LIMIT_EXCEEDED => {
+            return Ok(NodeCheck::default());
         }
-        result => result?,
+        result => result?.ok_or(ClientError::UnexpectedAnswer)?,
     };
-    let takes_plans = report.as_ref().is_some_and(|it| !it.is_stepwise);
-    let unauthorized = report.iter().flat_map(|it| &it.unauthorized);
-    let unauthorized = Vec::from_iter(unauthorized.filter_map(|index| {
-        let why = "you lack the authority for it (2035); get that first, or ask an administrator to import the file";
-        Some((steps.get(*index)?.0, (ReasonCode::NOT_AUTHORIZED, vec![why.to_owned()])))
-    }));
-    let refusals = report
-        .into_iter()
-        .flat_map(|it| it.refusals)
-        .filter_map(|(index, answer)| {
-            let ((position, is_emptied), reason) =
-                (*steps.get(index)?, ReasonCode::new(answer.reason));
-            (!is_emptied || reason != ReasonCode::Q_NOT_EMPTY)
-                .then_some((position, (reason, answer.lines)))
-        });
+    let why = "you lack the authority for it (2035); get that first, or ask an administrator to import the file";
+    let unauthorized = report.unauthorized.into_iter();
+    let unauthorized =
+        unauthorized.map(|index| (index, (ReasonCode::NOT_AUTHORIZED, vec![why.to_owned()])));
+    let refusals = report.refusals.into_iter();
+    let refusals = refusals.map(|(index, it)| (index, (ReasonCode::new(it.reason), it.lines)));
+    // The node has not seen the script's other commands, such as the MOVE that empties a queue.
+    let refusals = refusals.filter(|(_, (reason, _))| *reason != ReasonCode::Q_NOT_EMPTY);
+    let all = unauthorized.chain(refusals);
     Ok(NodeCheck {
-        refusals: unauthorized.into_iter().chain(refusals).collect(),
-        takes_plans,
+        refusals: all
+            .filter_map(|(index, it)| Some((*positions.get(index)?, it)))
+            .collect(),
+        fits_plan: true,
     })
 }

@@ -2,7 +2,7 @@
 
 use ferrymq_mqsc::{InterimAccess, Rehearsal, Statement, runs_alone};
 
-pub(super) const NO_PLANS: &str = "The definitions cannot take effect together, because a node has not started, the upgrade is not confirmed (`ferrymq cluster upgrade`), or they exceed 3 MiB when compressed. Correct that, or put restrictions before grants.";
+const NO_PLANS: &str = "The definitions cannot take effect together, because they exceed 3 MiB when compressed. Split the file, or put restrictions before grants.";
 
 /// The ascending positions of definitions that are applied as one plan.
 pub(super) type Stage = Vec<usize>;
@@ -12,7 +12,7 @@ pub(super) fn atomic_stages(
     before: &Rehearsal,
     after: &Rehearsal,
     script: &[Option<Statement>],
-    takes_plans: bool,
+    fits_plan: bool,
 ) -> Result<Vec<Stage>, (usize, String)> {
     let moves = Vec::from_iter(script.iter().filter_map(|it| match it {
         Some(Statement::MoveQueue { from, to, .. }) => Some((from.clone(), to.clone())),
@@ -38,7 +38,7 @@ pub(super) fn atomic_stages(
             drop(state.apply(action));
             if is_safe && let Err(exposed) = by_command.check(state.queue_manager(), key.as_slice())
             {
-                if !takes_plans {
+                if !fits_plan {
                     return Err((
                         position,
                         format!("After this command, {exposed}. {NO_PLANS}"),

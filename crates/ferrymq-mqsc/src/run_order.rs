@@ -5,9 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use ferrymq_objects::{AuthorityObject, ObjectClass};
 use ferrymq_types::QueueName;
 
-use super::emptying::{Method, emptying};
-use super::spelling::words;
-use crate::{Statement, parse};
+use crate::stages::emptied_queue;
+use crate::{Statement, keywords, parse};
 
 /// The order in which the commands of a script run.
 #[derive(Debug, Default)]
@@ -85,9 +84,12 @@ impl Index {
     fn of(commands: &[&str]) -> Self {
         let mut index = Self::default();
         for (position, command) in commands.iter().enumerate() {
-            if let Some((queue, Method::Move | Method::Purge)) = emptying(command) {
+            let Ok(statement) = parse(command) else {
+                continue;
+            };
+            if let Some(queue) = emptied_queue(&statement) {
                 index.emptied.insert(position, queue);
-            } else if let Ok(statement) = parse(command) {
+            } else {
                 for name in named_channels(command, &statement) {
                     let name = if name.starts_with(DEFAULTS) {
                         DEFAULTS.to_owned()
@@ -144,14 +146,14 @@ fn named_channels(command: &str, statement: &Statement) -> Vec<String> {
             (profile.object() == AuthorityObject::Channel).then(|| profile.as_str().to_owned()),
         );
     }
-    let words = words(command);
-    let Some([_, _, name]) = words
-        .first_chunk()
-        .filter(|[_, noun, _]| ["CHANNEL", "CHL"].contains(&noun.as_str()))
+    let noun = keywords(command).into_iter().nth(1);
+    let Some(name) = noun
+        .filter(|it| it.word == "CHANNEL")
+        .and_then(|it| it.value)
     else {
         return Vec::new();
     };
-    let mut names = vec![name.clone()];
+    let mut names = vec![name];
     if let Statement::Define { like, .. } = statement {
         names.extend(like.clone());
     }

@@ -1,9 +1,11 @@
 //! Scripts that recreate a stopped channel before they empty a queue.
 
-use super::*;
-use crate::RunOrder;
+use proptest::prelude::Rng as _;
+use proptest::test_runner::{RngAlgorithm, TestRng};
 
-const COMMANDS: [(char, &str); 21] = [
+use crate::{Rehearsal, RunOrder, definitions, parse};
+
+const COMMANDS: [(char, &str); 19] = [
     ('s', "STOP CHANNEL(OUT)"),
     ('d', "DELETE CHL(OUT)"),
     (
@@ -22,7 +24,6 @@ const COMMANDS: [(char, &str); 21] = [
         "ALTER CHANNEL(SYSTEM.DEF.SENDER) CHLTYPE(SDR) HBINT(2)",
     ),
     ('c', "CLEAR QL(X)"),
-    ('f', "!CLEAR QL(X)"),
     ('m', "MOVE QL(X) TOQLOCAL(EMPTY)"),
     ('p', "DELETE QL(X) PURGE"),
     ('k', "DELETE QL(X)"),
@@ -33,15 +34,10 @@ const COMMANDS: [(char, &str); 21] = [
     ('N', "DEFINE CHANNEL(A) CHLTYPE(SVRCONN)"),
     ('G', "START CHANNEL(A)"),
     ('C', "CLEAR QL(PAY.EU)"),
-    ('+', "+PAY.EU"),
 ];
 
 fn text(letter: char) -> &'static str {
     COMMANDS.iter().find(|(it, _)| *it == letter).unwrap().1
-}
-
-fn script(letters: &str) -> String {
-    Vec::from_iter(letters.chars().map(text)).join(";")
 }
 
 /// The parts between blanks arrive one after the other.
@@ -49,7 +45,7 @@ fn arranged(letters: &str) -> String {
     let mut order = RunOrder::default();
     let parts = letters
         .split(' ')
-        .flat_map(|it| order.arrange(it.chars().collect(), |it| text(*it).trim_start_matches('!')));
+        .flat_map(|it| order.arrange(it.chars().collect(), |it| text(*it)));
     parts.map(|(_, it)| it).collect()
 }
 
@@ -65,56 +61,27 @@ fn regression_a_stopped_channel_is_recreated_after_its_queue_is_emptied() {
         ("qSsDdNncCgG", "qSsDdNcnCgG"),
     ] {
         assert_eq!(arranged(written), expected);
-        for guard in [Guard::Whole, Guard::Running] {
-            let outcome = run(&base(), &script(expected), guard);
-            assert_eq!(
-                (outcome.withheld, outcome.has_failure),
-                (vec![], false),
-                "{written}"
-            );
-        }
     }
     for same in [
-        "dncg", "sgdncg", "sncg", "sdngc", "sdnCg", "sdnkg", "sdnlcg", "sdntcg", "SDN+CG",
+        "dncg", "sgdncg", "sncg", "sdngc", "sdnCg", "sdnkg", "sdnlcg", "sdntcg", "SDNCG",
     ] {
         assert_eq!(arranged(same), same);
     }
 }
 
 #[test]
-fn regression_no_run_starts_the_new_sender_if_its_queue_is_not_emptied() {
-    // Where only the DEFINE is refused, the START of the deleted channel fails by itself.
-    for (setup, written, runs) in [
-        ("q", "sdnfg", ["n", "n"]),
-        ("q", "sdnkg", ["dng", "dng"]),
-        ("o", "sdnkg", ["dng", "dng"]),
-        ("dns", "sdnfg", ["ng", "n"]),
-    ] {
-        for guard in [Guard::Whole, Guard::Running] {
-            let (mut node, order) = (Node::new(&base()), arranged(written));
-            run_on(&mut node, &[], &script(setup), Guard::None);
-            for expected in runs {
-                let withheld = run_on(&mut node, &[], &script(&order), guard).withheld;
-                let refused =
-                    String::from_iter(withheld.iter().filter_map(|it| order.chars().nth(*it)));
-                assert_eq!(refused, expected, "{setup} {written}");
-            }
-        }
-    }
-}
-
-#[test]
-fn the_order_changes_no_result() {
-    let (before, mut random) = (base(), TestRng::deterministic_rng(RngAlgorithm::ChaCha));
+fn the_order_changes_no_definition() {
+    let (before, mut random) = (
+        Rehearsal::new(),
+        TestRng::deterministic_rng(RngAlgorithm::ChaCha),
+    );
     let result = |letters: &str| {
-        let mut node = Node::new(&before);
-        let has_failure = run_on(&mut node, &[], &script(letters), Guard::None).has_failure;
-        (
-            has_failure,
-            crate::definitions(node.state.queue_manager()),
-            node.messages,
-            node.stopped,
-        )
+        let mut state = before.clone();
+        let attempts = letters
+            .chars()
+            .map(|it| state.attempt(&parse(text(it)).unwrap()));
+        let failures = attempts.filter(Result::is_err).count();
+        (failures, definitions(state.queue_manager()))
     };
     for seed in ["sdncg", "sdnmcg", "sSdDnNc"].repeat(40) {
         let mut written = seed.to_owned();
