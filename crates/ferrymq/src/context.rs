@@ -306,8 +306,8 @@ fn read_context(path: &Path) -> Result<Option<Context>, Failure> {
         return Ok(None);
     };
     let invalid = |cause: &str| Failure::Usage(format!("context {}: {cause}", path.display()));
-    let mut context: Context = toml::from_str(&text)
-        .map_err(|error| invalid(&ferrymq_qmgr::config::explain_toml_error(&error, &text)))?;
+    let mut context: Context =
+        ferrymq_qmgr::config::parse_toml(&text).map_err(|cause| invalid(&cause))?;
     if context.url.is_some() && context.ccdt.is_some() {
         return Err(invalid("set either url or ccdt, not both"));
     }

@@ -24,14 +24,11 @@ pub(crate) fn read_text(path: &Path, syntax: Syntax) -> Result<String, Failure> 
         .map_err(|error| Failure::Usage(format!("cannot read {}: {error}", path.display())))
 }
 
-/// The lines of a script on stdin. At most `ahead` lines are buffered.
-pub(crate) fn script_lines(ahead: usize) -> mpsc::Receiver<Result<String, Failure>> {
+/// The text of a script on stdin, in parts of whole lines. At most `ahead` parts are buffered.
+pub(crate) fn script_parts(ahead: usize) -> mpsc::Receiver<Result<String, Failure>> {
     let (sender, receiver) = mpsc::channel(ahead);
     tokio::task::spawn_blocking(move || {
-        let send = |text: &str| {
-            text.lines()
-                .all(|line| sender.blocking_send(Ok(line.to_owned())).is_ok())
-        };
+        let send = |text: &str| sender.blocking_send(Ok(text.to_owned())).is_ok();
         if let Err(error) = decode_stdin(send) {
             drop(sender.blocking_send(Err(Failure::Usage(format!("cannot read stdin: {error}")))));
         }
@@ -39,20 +36,15 @@ pub(crate) fn script_lines(ahead: usize) -> mpsc::Receiver<Result<String, Failur
     receiver
 }
 
-fn open_stdin() -> io::Result<File> {
-    io::stdin().as_fd().try_clone_to_owned().map(File::from)
-}
-
-pub(crate) fn stdin_is_file() -> bool {
-    open_stdin()
-        .and_then(|it| it.metadata())
-        .is_ok_and(|it| it.is_file())
-}
+/// A pipe is read in parts of this many bytes.
+const PART_BYTES: usize = 64 * 1024;
 
 /// A redirected file is checked whole before any of it runs. A pipe is decoded as it arrives, because its writer may wait for answers.
 fn decode_stdin(send: impl Fn(&str) -> bool) -> io::Result<()> {
-    let mut stdin = BufReader::new(open_stdin()?);
-    if stdin_is_file() || text_file::is_wide(stdin.fill_buf()?) {
+    let file = File::from(io::stdin().as_fd().try_clone_to_owned()?);
+    let is_file = file.metadata()?.is_file();
+    let mut stdin = BufReader::with_capacity(PART_BYTES, file);
+    if is_file || text_file::is_wide(stdin.fill_buf()?) {
         send(&text_file::read(stdin, Syntax::Script, LENGTH_MAX)?);
         return Ok(());
     }

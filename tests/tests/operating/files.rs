@@ -103,6 +103,36 @@ fn a_blocking_rule_that_cannot_work_stops_the_script_before_it_opens_a_channel()
 }
 
 #[test]
+fn only_the_comments_of_toml_and_xml_may_contain_undeclared_bytes() {
+    let home = Home::new();
+    let node = b"listen.mq = '127.0.0.1:0'\nnode = { name = 'n', qmgrs = ['Q'], data_dir = ";
+    let serve = ["serve", "--check", "--config"].as_slice();
+    let import = ["config", "import", "--from", "activemq", "--dry-run"].as_slice();
+    for (command, text, is_read) in [
+        (
+            serve,
+            [node.as_slice(), &b"'d' } # S\xfcd"[..]].concat(),
+            true,
+        ),
+        (
+            serve,
+            [node.as_slice(), &b"'#S\xfcd' }"[..]].concat(),
+            false,
+        ),
+        (import, b"<!-- S\xfcd --><broker/>".to_vec(), true),
+        (import, b"<broker brokerName='S\xfcd'/>".to_vec(), false),
+    ] {
+        let run = home.run(&[command, &[&home.file("file", text)]].concat());
+        let error = String::from_utf8_lossy(&run.stderr);
+        assert_eq!(
+            (run.status.success(), error.contains("not valid UTF-8")),
+            (is_read, !is_read),
+            "{error}"
+        );
+    }
+}
+
+#[test]
 fn long_values_are_exported_so_that_they_read_back() {
     let home = Home::new();
     let dev = start(&home);

@@ -138,7 +138,7 @@ impl CcdtError {
 }
 
 impl Ccdt {
-    /// Parses a binary table (`AMQCLCHL.TAB`), or JSON in UTF-8, UTF-16 or UTF-32.
+    /// Parses a binary table (`AMQCLCHL.TAB`), or JSON in UTF-8, or in UTF-16 with a byte-order mark.
     ///
     /// # Errors
     /// [`CcdtError::Invalid`] or [`CcdtError::TooLarge`].

@@ -20,8 +20,21 @@ pub(super) fn read(text: &str) -> Result<Document<'_>, NotReadable> {
         nodes_limit: NODES_MAX,
         entity_resolver: None,
     };
-    Document::parse_with_options(text, options)
-        .map_err(|error| NotReadable(typography(text).unwrap_or_else(|| error.to_string())))
+    let document = Document::parse_with_options(text, options)
+        .map_err(|error| NotReadable(typography(text).unwrap_or_else(|| error.to_string())))?;
+    // The decoder has replaced each invalid byte, which only a comment may contain.
+    let is_damaged = |node: &Node<'_, '_>| {
+        let own = node.text().filter(|_| node.is_text());
+        let mut values = node.attributes().map(|it| it.value()).chain(own);
+        values.any(|it| it.contains(char::REPLACEMENT_CHARACTER))
+    };
+    if let Some(node) = document.descendants().find(is_damaged) {
+        let (line, _) = place(text, node.range().start);
+        return Err(NotReadable(format!(
+            "line {line}: the text is not valid UTF-8; save the file as UTF-8, or name its encoding in the XML declaration"
+        )));
+    }
+    Ok(document)
 }
 
 /// What printing does to the marks of XML: what it needs, what stands there instead, and what has to come before.

@@ -32,7 +32,7 @@ pub use node::{
 };
 pub use replication::ReplicationSection;
 pub use tls::{LabelConfig, TlsConfig};
-pub use toml_errors::explain_toml_error;
+pub use toml_errors::parse_toml;
 pub(crate) use trust::TrustEntry;
 pub use units::{ByteSize, Interval};
 
@@ -81,9 +81,9 @@ fn read(path: &Path) -> Result<String, ConfigError> {
 }
 
 fn parse<T: serde::de::DeserializeOwned>(path: &Path, text: &str) -> Result<T, ConfigError> {
-    toml::from_str(text).map_err(|error| ConfigError::Parse {
+    parse_toml(text).map_err(|text| ConfigError::Parse {
         path: path.to_owned(),
-        text: explain_toml_error(&error, text),
+        text,
     })
 }
 

@@ -1,8 +1,24 @@
 //! Puts the errors of the TOML parser into the words of a file's author.
 
+/// Parses a decoded file.
+///
+/// # Errors
+/// What is wrong, and where.
+pub fn parse_toml<T: serde::de::DeserializeOwned>(text: &str) -> Result<T, String> {
+    let is_damaged = |text: &str| text.contains(char::REPLACEMENT_CHARACTER);
+    if is_damaged(text)
+        && let Ok(table) = text.parse::<toml::Table>()
+        && let Some((key, _)) = table.iter().find(|it| is_damaged(&format!("{it:?}")))
+    {
+        return Err(format!(
+            "a value in {key} is not valid UTF-8; save the file as UTF-8"
+        ));
+    }
+    toml::from_str(text).map_err(|error| explain_toml_error(&error, text))
+}
+
 /// Line and column of an error in `text`, its cause, and the nearest key if one was mistyped.
-#[must_use]
-pub fn explain_toml_error(error: &toml::de::Error, text: &str) -> String {
+fn explain_toml_error(error: &toml::de::Error, text: &str) -> String {
     let message = error.message().trim_end();
     let cause = wrong_type(message).or_else(|| mistyped_key(message));
     let cause = cause.unwrap_or_else(|| message.to_owned());

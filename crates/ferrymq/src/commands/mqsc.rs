@@ -22,7 +22,7 @@ use crate::commands::sugar::succeeded;
 use crate::failure::Failure;
 use crate::input;
 use crate::invocation::{Connected, Invocation, Retry};
-use crate::text_input::{read_text, script_lines, stdin_is_file};
+use crate::text_input::{read_text, script_parts};
 use postponed::Postponed;
 
 /// The name of the queue manager in the report if nobody said it.
@@ -57,8 +57,8 @@ enum Lines {
     Stdin(mpsc::Receiver<Result<String, Failure>>),
 }
 
-/// Lines that are read ahead at most, so that definitions can be made together: a dump has some fifty for each.
-const LINES_AHEAD_MAX: usize = 50 * COMMANDS_TOGETHER_MAX;
+/// Parts of a pipe that are read ahead at most, so that definitions can be made together.
+const PARTS_AHEAD_MAX: usize = 16;
 
 /// Bytes of commands that are sent together.
 const BYTES_TOGETHER_MAX: usize = 1024 * 1024;
@@ -78,21 +78,11 @@ impl Lines {
             Self::Given(lines) => return Ok(lines.collect()),
             Self::Stdin(lines) => lines,
         };
-        let mut some = Vec::from_iter(lines.recv().await.transpose()?);
-        // Unlike a pipe, a redirected file has no writer to wait for.
-        let is_file = stdin_is_file();
-        while is_file && let Some(line) = lines.recv().await {
-            some.push(line?);
-        }
-        let mut bytes = some.first().map_or(0, String::len);
-        // The writer may be waiting for an answer.
-        while some.len() < LINES_AHEAD_MAX
-            && bytes < BYTES_TOGETHER_MAX
-            && let Ok(line) = lines.try_recv()
-        {
-            let line = line?;
-            bytes = bytes.saturating_add(line.len());
-            some.push(line);
+        // It takes only what has arrived, because the writer may be waiting for an answer.
+        let (mut parts, mut some) = (Vec::new(), Vec::new());
+        lines.recv_many(&mut parts, PARTS_AHEAD_MAX).await;
+        for part in parts {
+            some.extend(part?.lines().map(str::to_owned));
         }
         Ok(some)
     }
@@ -112,7 +102,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: MqscArgs) -> Result<(
         None if !args.execute.is_empty() => Lines::Given(args.execute.into_iter()),
         // A person's lines are read one by one, by the shell.
         None if is_shell => Lines::Given(Vec::new().into_iter()),
-        None => Lines::Stdin(script_lines(LINES_AHEAD_MAX)),
+        None => Lines::Stdin(script_parts(PARTS_AHEAD_MAX)),
     };
     let check_only = invocation.options.verbose && !is_shell;
     let connected = if check_only {
