@@ -651,7 +651,7 @@ fn an_exported_configuration_makes_the_same_one_elsewhere() {
     let (from, to) = (Dev::start(&home), Dev::start(&elsewhere));
     // One of every kind, with a policy in place of that of `dev`.
     from.define(&["DELETE REDELIVERY('>')"]);
-    let script = include_str!("../../crates/ferrymq-mqsc/src/tests/every_kind.mqsc");
+    let script = include_str!("../../crates/ferrymq-scripts/src/tests/every_kind.mqsc");
     let script = format!("{script}DEFINE QLOCAL('orders.in') MAXDEPTH(7) DESCR('it''s')\n");
     let options = ["mqsc", "--url", &from.url];
     check(&home.run_with_input(&options, script.as_bytes()), 0);

@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use ferrymq_objects::{AttributeProblem, AttributeValue, HomeTable};
 use ferrymq_types::{ClusterName, Home, HomeKey, Timestamp};
 
-use crate::display::{DisplayedObject, Found, selected, text, word};
-use crate::display_table::{Shown, date, plain, time};
+use crate::found::{DisplayedObject, Found, selected, text, word};
 use crate::statement::{Display, DisplayNoun};
+use crate::status_row::{Shown, date, plain, time};
 
 /// The applications of a queue manager and of the other members of its uniform cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

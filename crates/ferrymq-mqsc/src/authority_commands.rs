@@ -8,8 +8,8 @@ use ferrymq_objects::{
 };
 
 use crate::SyntaxError;
+use crate::clauses::{Clauses, choice, no_value, once, several, value, wrong};
 use crate::lex::Clause;
-use crate::parse::{Clauses, choice, no_value, once, several, value, wrong};
 use crate::statement::{AuthorityQuery, RightsQuery, Statement};
 
 /// What commands about authority records say in common.

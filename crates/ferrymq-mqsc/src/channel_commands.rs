@@ -3,8 +3,8 @@
 use ferrymq_types::{QueueManagerName, UnitOfWorkId};
 
 use crate::SyntaxError;
+use crate::clauses::{Clauses, bad_name, channel_name, choice, once, value, wrong, yes_no};
 use crate::lex::Clause;
-use crate::parse::{Clauses, bad_name, channel_name, choice, once, value, wrong, yes_no};
 use crate::statement::{ResolveAction, Statement, StopMode, StopStatus};
 
 /// Highest `SEQNUM`.

@@ -6,8 +6,8 @@ use ferrymq_objects::{
 };
 
 use crate::SyntaxError;
+use crate::clauses::{Clauses, Collector, choice, once, value, wrong};
 use crate::lex::Clause;
-use crate::parse::{Clauses, Collector, choice, once, value, wrong};
 use crate::statement::{Statement, settable_words};
 
 /// A profile: a channel name, or a pattern with `*`.

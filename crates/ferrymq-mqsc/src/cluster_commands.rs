@@ -3,8 +3,8 @@
 use ferrymq_types::{ClusterName, QueueManagerName};
 
 use crate::SyntaxError;
+use crate::clauses::{Clauses, bad_name, choice, no_value, once, queue_name, value, wrong, yes_no};
 use crate::lex::Clause;
-use crate::parse::{Clauses, bad_name, choice, no_value, once, queue_name, value, wrong, yes_no};
 use crate::statement::{ClusterNames, MemberName, Statement};
 
 fn cluster_name(clause: &Clause) -> Result<ClusterName, SyntaxError> {

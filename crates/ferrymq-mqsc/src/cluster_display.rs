@@ -6,11 +6,11 @@ use ferrymq_objects::{
 };
 use ferrymq_types::Timestamp;
 
-use crate::display::{Found, text, word};
-use crate::display_table::{Shown, of_spec, plain};
+use crate::found::{Found, text, word};
 use crate::holds::Diagnosis;
 use crate::statement::Pattern;
 use crate::status::{ChannelState, RuntimeStatus};
+use crate::status_row::{Shown, of_spec, plain};
 
 /// What is shown of a queue at another queue manager, besides where it is.
 const QUEUE_ATTRIBUTES: [&str; 12] = [

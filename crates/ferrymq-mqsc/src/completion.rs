@@ -5,9 +5,9 @@ use ferrymq_objects::{
     ObjectKind, RuleChange, channel_rule_attributes, flag_word, queue_manager_attributes,
 };
 
+use crate::clauses::{channel_types, noun_kind};
 use crate::display_commands::display_noun;
 use crate::display_table::shown_words;
-use crate::parse::{channel_types, noun_kind};
 use crate::words;
 
 /// What can stand where a command ends so far.

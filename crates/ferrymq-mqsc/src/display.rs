@@ -1,10 +1,8 @@
 //! What DISPLAY finds.
 
-use core::cmp::Ordering;
-
 use ferrymq_objects::{
-    AttributeValue, AuthorityProfile, Channel, ChannelRule, Entity, KeptKind, KeptObject,
-    ObjectKind, Queue, QueueManager, flag_word,
+    AttributeValue, AuthorityProfile, Channel, ChannelRule, Entity, KeptKind, ObjectKind, Queue,
+    QueueManager,
 };
 use ferrymq_types::QueueName;
 
@@ -12,41 +10,15 @@ use crate::cluster_display;
 use crate::display_table::{
     CHANNEL_STATUS, QUEUE_RUNTIME, QUEUE_STATUS, RESET_SEQUENCE, SERVER_CONNECTION_STATUS,
 };
+use crate::found::{DisplayedObject, Found, choose, kept, selected, text, word};
 use crate::holds::Diagnosis;
 use crate::runtime_display::{
     connection_handles, connections, listener_statuses, queue_handles, queue_manager_status,
 };
-use crate::statement::{
-    AuthorityQuery, Display, DisplayNoun, Filter, FilterValue, Operator, Pattern, Requested,
-    StatusView,
-};
+use crate::statement::{AuthorityQuery, Display, DisplayNoun, Pattern, Requested, StatusView};
 use crate::status::{ChannelState, ChannelStatus, QueueStatus, RuntimeStatus};
-use crate::topic_display::{shown, subscription_statuses, subscriptions, topic_status};
-
-/// An object that DISPLAY found.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DisplayedObject {
-    /// Such as `AMQ8409I: Display Queue details.`
-    pub heading: String,
-    /// Keyword and value, in the order of display. A word that stands alone, such as `NOTRIGGER`, has no value.
-    pub pairs: Vec<(String, Option<AttributeValue>)>,
-}
-
-/// An object before the choice of attributes.
-pub(crate) struct Found {
-    pub(crate) heading: &'static str,
-    /// Always shown. The first two, name and type, come first; the others among the rest.
-    pub(crate) keys: Vec<(&'static str, AttributeValue)>,
-    /// The rest, in alphabetical order.
-    pub(crate) rest: Vec<(&'static str, AttributeValue)>,
-}
-
-impl Found {
-    fn get(&self, keyword: &str) -> Option<&AttributeValue> {
-        let mut all = self.keys.iter().chain(&self.rest);
-        all.find(|(k, _)| *k == keyword).map(|(_, v)| v)
-    }
-}
+use crate::status_row::shown;
+use crate::topic_display::{subscription_statuses, subscriptions, topic_status};
 
 /// Evaluates a DISPLAY. An empty answer means that nothing was found; for `DISPLAY QMGR` there is always one.
 ///
@@ -179,20 +151,6 @@ pub fn display_diagnosed(
     selected(display, found)
 }
 
-/// Applies `WHERE` and the choice of attributes.
-pub(crate) fn selected(display: &Display, found: Vec<Found>) -> Vec<DisplayedObject> {
-    found
-        .into_iter()
-        .filter(|f| {
-            display
-                .filter
-                .as_ref()
-                .is_none_or(|filter| passes(filter, f))
-        })
-        .map(|f| choose(display, f))
-        .collect()
-}
-
 fn queues(
     display: &Display,
     kind: Option<ObjectKind>,
@@ -211,14 +169,6 @@ fn effective(display: &Display, queue_manager: &QueueManager) -> Option<Displaye
         return None;
     };
     crate::redelivery_preview::effective(name, queue_manager)
-}
-
-pub(crate) fn text(t: &str) -> AttributeValue {
-    AttributeValue::Text(t.to_owned())
-}
-
-pub(crate) fn word(w: &str) -> AttributeValue {
-    AttributeValue::Word(w.to_owned())
 }
 
 fn status_of(queue: &Queue, status: &RuntimeStatus) -> QueueStatus {
@@ -271,25 +221,6 @@ fn channel(channel: &Channel, status: &RuntimeStatus) -> Found {
             ("CHANNEL", text(channel.base().name.as_str())),
             ("CHLTYPE", word(channel.type_word())),
         ],
-        rest,
-    }
-}
-
-/// An object that is kept: its type comes behind its name, if it is the first that its table shows.
-pub(crate) fn kept(object: &KeptObject) -> Found {
-    let kind = object.name.kind();
-    let mut keys = vec![(ObjectKind::Kept(kind).noun(), text(object.name.as_str()))];
-    if let Some(of_type) = ObjectKind::Kept(kind).channel_type() {
-        keys.push(("CHLTYPE", word(of_type)));
-    }
-    let mut rest = object.displayed();
-    let type_keyword = kind.type_attribute().map(|s| s.keyword);
-    if rest.first().is_some_and(|(k, _)| Some(*k) == type_keyword) {
-        keys.push(rest.remove(0));
-    }
-    Found {
-        heading: kind.messages().displayed,
-        keys,
         rest,
     }
 }
@@ -376,12 +307,6 @@ pub fn displayed_rule(rule: &ChannelRule) -> DisplayedObject {
     choose(&all, channel_rule(rule))
 }
 
-/// Always shown of a channel authentication record: whom it matches, and whether it maps or blocks them.
-const RULE_KEYS: [&str; 9] = [
-    "ADDRLIST", "USERLIST", "CLNTUSER", "QMNAME", "SSLPEER", "SSLCERTI", "ADDRESS", "USERSRC",
-    "MCAUSER",
-];
-
 fn channel_statuses(
     display: &Display,
     view: StatusView,
@@ -459,183 +384,4 @@ fn channel_status(status: &ChannelStatus, view: StatusView, queue_manager: &Queu
         keys,
         rest,
     }
-}
-
-fn passes(filter: &Filter, found: &Found) -> bool {
-    let Some(value) = found.get(&filter.keyword) else {
-        return false;
-    };
-    // What the value is to each kind of operator; `None` where that kind does not apply to it.
-    let (mut order, mut is_like, mut contains, mut contains_like) = (None, None, None, None);
-    match (value, &filter.value) {
-        (AttributeValue::Number(n), FilterValue::Number(with)) => order = Some(n.cmp(with)),
-        (AttributeValue::Text(t) | AttributeValue::Word(t), FilterValue::Text(with)) => {
-            order = Some(t.cmp(with));
-            is_like = Some(Pattern::new(with).matches(t));
-        }
-        (AttributeValue::List(items), FilterValue::Text(with)) => {
-            let pattern = Pattern::new(with);
-            contains = Some(items.contains(with));
-            contains_like = Some(items.iter().any(|item| pattern.matches(item)));
-        }
-        (_, FilterValue::Number(_) | FilterValue::Text(_)) => {}
-    }
-    match filter.operator {
-        Operator::Less => order.is_some_and(Ordering::is_lt),
-        Operator::Greater => order.is_some_and(Ordering::is_gt),
-        Operator::LessOrEqual => order.is_some_and(Ordering::is_le),
-        Operator::GreaterOrEqual => order.is_some_and(Ordering::is_ge),
-        Operator::Equal => order.is_some_and(Ordering::is_eq),
-        Operator::NotEqual => order.is_some_and(Ordering::is_ne),
-        Operator::Like => is_like == Some(true),
-        Operator::NotLike => is_like == Some(false),
-        Operator::Contains => contains == Some(true),
-        Operator::Excludes => contains == Some(false),
-        Operator::ContainsLike => contains_like == Some(true),
-        Operator::ExcludesLike => contains_like == Some(false),
-    }
-}
-
-/// Where a keyword stands among the others: in alphabetical order, but for some that came late.
-///
-/// Source: printed sessions of IBM MQ.
-fn place(noun: DisplayNoun, keyword: &str) -> (usize, &str) {
-    const LAST: [&str; 4] = ["CURSHCNV", "MAXSHCNV", "RVERSION", "RPRODUCT"];
-    match (noun, keyword) {
-        (DisplayNoun::QueueManager, "KEYRPWD") => (0, "SSLFIPS "),
-        (DisplayNoun::ChannelStatus { .. }, _) => {
-            let late = LAST.iter().position(|k| *k == keyword);
-            (late.map_or(0, |at| at.saturating_add(1)), keyword)
-        }
-        _ => (0, keyword),
-    }
-}
-
-impl Display {
-    /// Whether every attribute is shown.
-    ///
-    /// Source: IBM MQ: without any asked for, all for one object by its full name, the keys alone for several.
-    #[must_use]
-    pub fn shows_all(&self) -> bool {
-        match &self.requested {
-            Requested::All => true,
-            Requested::Unsaid => {
-                self.noun == DisplayNoun::QueueManager
-                    || self.is_application_status()
-                    || (self.filter.is_none() && !self.name.is_generic())
-            }
-            Requested::These(_) => false,
-        }
-    }
-}
-
-/// The key attributes and those asked for, the filtered one included.
-fn choose(display: &Display, found: Found) -> DisplayedObject {
-    let everything = display.shows_all();
-    let filtered = display.filter.as_ref().map(|f| f.keyword.as_str());
-    let of_rule = matches!(display.noun, DisplayNoun::ChannelRule { .. });
-    let asked = |keyword: &str| {
-        everything
-            || (of_rule && RULE_KEYS.contains(&keyword))
-            || filtered == Some(keyword)
-            || match &display.requested {
-                Requested::These(these) => these.iter().any(|t| t == keyword),
-                Requested::All | Requested::Unsaid => false,
-            }
-    };
-    let asked_for = found.rest.into_iter().filter(|(k, _)| asked(k));
-    let mut keys = found.keys.into_iter();
-    let lead: Vec<_> = keys.by_ref().take(2).collect();
-    let mut rest: Vec<_> = keys.chain(asked_for).collect();
-    // Records and what is kept have an order of their own.
-    if !of_rule && !matches!(display.noun, DisplayNoun::Kept { .. }) {
-        rest.sort_by_key(|(k, _)| place(display.noun, k));
-    }
-    DisplayedObject {
-        heading: found.heading.to_owned(),
-        pairs: lead
-            .into_iter()
-            .chain(rest)
-            .map(|(keyword, value)| match value {
-                AttributeValue::Flag(on) => (flag_word(keyword, on), None),
-                AttributeValue::Number(_)
-                | AttributeValue::Text(_)
-                | AttributeValue::Word(_)
-                | AttributeValue::List(_) => (keyword.to_owned(), Some(value)),
-            })
-            .collect(),
-    }
-}
-
-/// Width of a column, blanks included.
-const COLUMN: usize = 40;
-
-/// The longest cell that shares its line.
-const CELL_MAX: usize = 37;
-
-impl DisplayedObject {
-    /// The lines that `runmqsc` would print: the heading, then two columns that start at characters 4 and 44.
-    #[must_use]
-    pub fn lines(&self) -> Vec<String> {
-        let mut lines = vec![self.heading.clone()];
-        let mut left: Option<String> = None;
-        for (keyword, value) in &self.pairs {
-            let cell = match value {
-                None => keyword.clone(),
-                Some(AttributeValue::List(names)) if keyword == "NAMES" && !names.is_empty() => {
-                    lines.extend(left.take().map(|cell| format!("   {cell}")));
-                    lines.extend(name_lines(names));
-                    continue;
-                }
-                Some(value) => format!("{keyword}({})", printed(value)),
-            };
-            // A list begins on a line of its own.
-            let listed = matches!(value, Some(AttributeValue::List(_)));
-            let short = cell.chars().count() <= CELL_MAX && !listed;
-            match left.take() {
-                Some(first) if short => lines.push(format!("   {first:<COLUMN$}{cell}")),
-                Some(first) => {
-                    lines.push(format!("   {first}"));
-                    lines.push(format!("   {cell}"));
-                }
-                None if short => left = Some(cell),
-                None => lines.push(format!("   {cell}")),
-            }
-        }
-        lines.extend(left.map(|cell| format!("   {cell}")));
-        lines
-    }
-}
-
-/// `NAMES` has a line for each name.
-fn name_lines(names: &[String]) -> Vec<String> {
-    let last = names.len().saturating_sub(1);
-    let line = |(at, name): (usize, &String)| {
-        let begin = if at == 0 { "   NAMES(" } else { "        ," };
-        let end = if at == last { ")" } else { "" };
-        format!("{begin}{}{end}", clean(name))
-    };
-    names.iter().enumerate().map(line).collect()
-}
-
-/// A value between its brackets. Control characters, which a partner's certificate may hold, are not passed on to a terminal.
-fn printed(value: &AttributeValue) -> String {
-    let text = match value {
-        AttributeValue::Number(n) => return n.to_string(),
-        AttributeValue::Text(t) | AttributeValue::Word(t) => t.clone(),
-        AttributeValue::List(items) => items.join(","),
-        AttributeValue::Flag(_) => String::new(),
-    };
-    if text.is_empty() {
-        " ".to_owned()
-    } else {
-        clean(&text)
-    }
-}
-
-/// Without control characters but the tab.
-pub(crate) fn clean(text: &str) -> String {
-    text.chars()
-        .map(|c| if c.is_control() && c != '\t' { '?' } else { c })
-        .collect()
 }

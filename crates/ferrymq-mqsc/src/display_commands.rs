@@ -7,16 +7,17 @@ use ferrymq_types::QueueName;
 
 use crate::application_display::ApplicationView;
 use crate::channel_rule_commands::{profile, rule_type};
-use crate::display_table::{Shown, shown, shown_words};
-use crate::lex::{Clause, Item};
-use crate::parse::{
+use crate::clauses::{
     ChannelType, Clauses, bad_name, channel_name, channel_type, choice, no_value, noun_kind, once,
     queue_kind, queue_name, redelivery_pattern, value, wrong,
 };
+use crate::display_table::{shown, shown_words};
+use crate::lex::{Clause, Item};
 use crate::statement::{
     ChannelCheck, Display, DisplayNoun, Filter, FilterValue, Operator, Pattern, Requested,
     Statement, StatusView, TopicView,
 };
+use crate::status_row::Shown;
 use crate::topic_commands::topic_string;
 use crate::{SyntaxError, display_groups, words};
 

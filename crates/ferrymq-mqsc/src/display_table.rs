@@ -1,13 +1,12 @@
 //! What DISPLAY can show of what runs, and which words it knows.
 
-use ferrymq_objects::{AmqpChannel, KeptKind, ObjectClass, ObjectKind};
 use ferrymq_objects::{
-    AttributeForm, AttributeProblem, AttributeValue, MessageSpeed, any_channel_attribute,
-    channel_rule_attribute, channel_rule_attributes, dead_letter_rule_attribute,
-    dead_letter_rule_attributes, mqsc_date, mqsc_time, process_attribute, process_attributes,
+    AmqpChannel, AttributeProblem, AttributeValue, KeptKind, MessageSpeed, ObjectClass, ObjectKind,
+    any_channel_attribute, channel_rule_attribute, channel_rule_attributes,
+    dead_letter_rule_attribute, dead_letter_rule_attributes, process_attribute, process_attributes,
     queue_manager_attribute, queue_manager_attributes, redelivery_attribute, redelivery_attributes,
 };
-use ferrymq_types::{ATTRIBUTE_MAX, Timestamp, UnitOfWorkId};
+use ferrymq_types::{ATTRIBUTE_MAX, UnitOfWorkId};
 
 use crate::cluster_display;
 use crate::holds::{HOLD_STATUS, LAST_ERROR};
@@ -17,45 +16,12 @@ use crate::runtime_display::{
 };
 use crate::statement::DisplayNoun;
 use crate::status::{ChannelStatus, QueueStatus};
+use crate::status_row::{
+    Shown, StatusRow, date, number, of_spec, plain, status_rows, text, time, word, yes_no,
+};
 use crate::topic_display::{
     SUBSCRIPTION_RUNTIME, SUBSCRIPTION_STATUS, topic_status_word, topic_status_words,
 };
-
-/// A keyword of status, and how it is read.
-pub(crate) struct StatusRow<T: 'static> {
-    pub(crate) keyword: &'static str,
-    /// Whether it is a number.
-    pub(crate) number: bool,
-    /// Whether `SAVED` shows it too.
-    pub(crate) saved: bool,
-    pub(crate) get: fn(&T) -> Option<AttributeValue>,
-}
-
-pub(crate) fn text(t: &str) -> Option<AttributeValue> {
-    Some(AttributeValue::Text(t.to_owned()))
-}
-
-pub(crate) fn word(w: &str) -> Option<AttributeValue> {
-    Some(AttributeValue::Word(w.to_owned()))
-}
-
-pub(crate) const fn number(n: u64) -> Option<AttributeValue> {
-    Some(AttributeValue::Number(n))
-}
-
-pub(crate) fn yes_no(yes: bool) -> Option<AttributeValue> {
-    word(if yes { "YES" } else { "NO" })
-}
-
-/// A date, blank if there is none.
-pub(crate) fn date(t: Option<Timestamp>) -> Option<AttributeValue> {
-    text(&t.map_or_else(String::new, mqsc_date))
-}
-
-/// A time, blank if there is none.
-pub(crate) fn time(t: Option<Timestamp>) -> Option<AttributeValue> {
-    text(&t.map_or_else(String::new, mqsc_time))
-}
 
 /// The short-term and the long-term value.
 fn averages(pair: [u64; 2]) -> Option<AttributeValue> {
@@ -66,19 +32,6 @@ fn averages(pair: [u64; 2]) -> Option<AttributeValue> {
 fn luwid(id: UnitOfWorkId) -> Option<AttributeValue> {
     text(&id.to_string().to_ascii_uppercase())
 }
-
-macro_rules! status_rows {
-    ($name:ident: $type:ty; $($keyword:literal, $number:literal, $saved:literal, $get:expr;)+) => {
-        pub(crate) static $name: &[$crate::display_table::StatusRow<$type>] = &[$($crate::display_table::StatusRow {
-            keyword: $keyword,
-            number: $number,
-            saved: $saved,
-            get: $get,
-        }),+];
-    };
-}
-
-pub(crate) use status_rows;
 
 status_rows! {
     QUEUE_STATUS: QueueStatus;
@@ -227,35 +180,6 @@ const LISTENER_STATUS_NOT_SUPPORTED: &[&str] = &[
     "ADAPTER", "BACKLOG", "CONTROL", "DESCR", "LOCLNAME", "NTBNAMES", "PID", "SESSIONS", "SOCKET",
     "TPNAME",
 ];
-
-/// A keyword that DISPLAY knows, and whether it is a number.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Shown {
-    pub(crate) keyword: &'static str,
-    pub(crate) number: bool,
-    pub(crate) flag: bool,
-    pub(crate) list: bool,
-}
-
-pub(crate) fn of_spec(spec: &'static ferrymq_objects::AttributeSpec) -> Shown {
-    // `MAXPRTY` is shown only, so its form does not say that it is a number.
-    let number = matches!(spec.form, AttributeForm::Number { .. }) || spec.keyword == "MAXPRTY";
-    Shown {
-        keyword: spec.keyword,
-        number,
-        flag: spec.form == AttributeForm::Flag,
-        list: matches!(spec.form, AttributeForm::List { .. }),
-    }
-}
-
-pub(crate) const fn plain(keyword: &'static str, number: bool) -> Shown {
-    Shown {
-        keyword,
-        number,
-        flag: false,
-        list: false,
-    }
-}
 
 fn of_status<T>(
     rows: &'static [StatusRow<T>],

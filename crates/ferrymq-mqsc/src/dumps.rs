@@ -2,8 +2,8 @@
 
 use ferrymq_objects::{ObjectKind, OperatorMessage};
 
+use crate::clauses::value;
 use crate::lex::Clause;
-use crate::parse::value;
 
 /// Templates for channel types and transports that FerryMQ does not have.
 const TEMPLATES: [&str; 5] = [
@@ -15,7 +15,8 @@ const TEMPLATES: [&str; 5] = [
 ];
 
 /// The warning that replaces the failure, if the unsupported thing is one of these templates.
-pub(crate) fn skipped_template(name: &str) -> Option<OperatorMessage> {
+#[must_use]
+pub fn skipped_template(name: &str) -> Option<OperatorMessage> {
     TEMPLATES.contains(&name).then(|| OperatorMessage {
         id: "FMQ8029W",
         text: format!(
@@ -25,7 +26,8 @@ pub(crate) fn skipped_template(name: &str) -> Option<OperatorMessage> {
 }
 
 /// What replaces an unsupported command that is usual in scripts for IBM MQ, or why it can be removed.
-pub(crate) fn remedy(what: &str) -> Option<&'static str> {
+#[must_use]
+pub fn remedy(what: &str) -> Option<&'static str> {
     Some(match what.split_once(' ')? {
         ("START" | "STOP", "SERVICE") => "Run the program as a service of the operating system.",
         ("START" | "STOP", "CHINIT" | "CMDSERV") => {

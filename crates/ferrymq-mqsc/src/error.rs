@@ -1,7 +1,5 @@
 //! What is wrong with the text of a command, where, and what was probably meant.
 
-use crate::secrets::Secrets;
-
 /// A command that cannot be understood.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}{}{}", word_part(word), suggestion_part(suggestion.as_deref()))]
@@ -31,10 +29,6 @@ fn suggestion_part(suggestion: Option<&str>) -> String {
 /// Longest word that a message repeats, in characters.
 const WORD_MAX: usize = 48;
 
-/// Characters that are shown before a wrong word at most, and in all.
-const POINTER_BEFORE_MAX: usize = 40;
-const POINTER_LINE_MAX: usize = 120;
-
 impl SyntaxError {
     pub(crate) fn at(position: usize, word: &str, message: impl Into<String>) -> Self {
         let clean = |c: char| if c.is_control() { '?' } else { c };
@@ -58,29 +52,6 @@ impl SyntaxError {
             .min_by_key(|(distance, _)| *distance)
             .map(|(_, c)| c.to_owned());
         self
-    }
-
-    /// The part of the command with the wrong word, and carets under that word. `None` if no word is wrong.
-    #[must_use]
-    pub fn pointer(&self, command: &str) -> Option<(String, String)> {
-        let secrets = Secrets::of(command);
-        let before = secrets.hide(command, 0..self.segment(command).len());
-        let command = secrets.hide(command, 0..command.len());
-        // Its value may stand behind it.
-        let begin = before
-            .to_ascii_uppercase()
-            .rfind(&self.word.to_ascii_uppercase())?;
-        let word = before.get(begin..)?.get(..self.word.len())?;
-        if word.is_empty() {
-            return None;
-        }
-        let blank = |c: char| if c == '\t' { ' ' } else { c };
-        let start = command.get(..begin)?.chars().count();
-        // A long command is shown from a little before the word on.
-        let skipped = start.saturating_sub(POINTER_BEFORE_MAX);
-        let line = command.chars().skip(skipped).map(blank);
-        let carets = " ".repeat(start.saturating_sub(skipped)) + &"^".repeat(word.chars().count());
-        Some((line.take(POINTER_LINE_MAX).collect(), carets))
     }
 
     /// The command up to the error, as `runmqsc` prints it.

@@ -84,7 +84,9 @@ impl Definition {
 const PARTNER: [&str; 5] = ["ADDRESS", "CLNTUSER", "QMNAME", "SSLCERTI", "SSLPEER"];
 
 impl Subject {
-    pub(crate) fn channel_rule(
+    /// The subject of a CHLAUTH record with these attributes.
+    #[must_use]
+    pub fn channel_rule(
         profile: &str,
         rule_type: ChannelRuleType,
         attributes: &Attributes,
@@ -100,7 +102,8 @@ impl Subject {
     }
 
     /// What a command defines.
-    pub(crate) fn of(statement: &Statement) -> Vec<Self> {
+    #[must_use]
+    pub fn of(statement: &Statement) -> Vec<Self> {
         match statement {
             Statement::Define { kind, name, .. } | Statement::Alter { kind, name, .. } => {
                 let (kind, name) = (*kind, name.clone());
@@ -212,7 +215,8 @@ const READER_VERSION: u32 = 13;
 const OLDEST_READER_VERSION: u32 = 12;
 
 /// The keywords that the previous release knows, and the newer ones that some definition sets to other than their default.
-pub(crate) fn exported_keywords(all: &[Definition]) -> BTreeSet<&str> {
+#[must_use]
+pub fn exported_keywords(all: &[Definition]) -> BTreeSet<&str> {
     let mut keywords = BTreeSet::new();
     for definition in all {
         for (keyword, value) in definition.attributes.iter() {
@@ -233,7 +237,8 @@ pub(crate) fn exported_keywords(all: &[Definition]) -> BTreeSet<&str> {
 
 /// Adds the defaults that an export leaves out to a command that names every other attribute. `built_in` holds the definitions of a
 /// new queue manager.
-pub(crate) fn with_omitted_defaults(statement: &Statement, built_in: &[Definition]) -> Statement {
+#[must_use]
+pub fn with_omitted_defaults(statement: &Statement, built_in: &[Definition]) -> Statement {
     let mut statement = statement.clone();
     let (of_kind, named) = if let Statement::AlterQueueManager { attributes, .. } = &mut statement {
         (None, attributes)
@@ -295,7 +300,8 @@ pub fn export_portable(queue_manager: &QueueManager) -> Vec<String> {
 }
 
 /// `kind` is `None` for the queue manager.
-pub(crate) fn is_of_installation(kind: Option<ObjectKind>, keyword: &str) -> bool {
+#[must_use]
+pub fn is_of_installation(kind: Option<ObjectKind>, keyword: &str) -> bool {
     matches!(
         (kind, keyword),
         (None, REPLICAS | UNICLUS) | (Some(ObjectKind::ClusterReceiverChannel), "CONNAME")
@@ -394,7 +400,8 @@ impl core::fmt::Display for Subject {
 }
 
 /// The words of authorities, as `AUTHADD` takes them.
-pub(crate) fn words(authorities: &BTreeSet<Authority>) -> String {
+#[must_use]
+pub fn words(authorities: &BTreeSet<Authority>) -> String {
     if authorities.is_empty() {
         return "NONE".to_owned();
     }
@@ -403,10 +410,8 @@ pub(crate) fn words(authorities: &BTreeSet<Authority>) -> String {
 }
 
 /// ` KEYWORD(value)`.
-pub(crate) struct Attribute<'a>(
-    pub(crate) &'a str,
-    pub(crate) &'a ferrymq_objects::AttributeValue,
-);
+#[derive(Debug)]
+pub struct Attribute<'a>(pub &'a str, pub &'a ferrymq_objects::AttributeValue);
 
 impl core::fmt::Display for Attribute<'_> {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {

@@ -5,9 +5,8 @@ use std::collections::BTreeMap;
 use ferrymq_objects::AttributeValue;
 use ferrymq_types::{ChannelName, MessageId, QueueManagerName, QueueName, ReasonCode};
 
-use crate::display_table::{number, status_rows, text, word};
 use crate::status::ChannelStatus;
-use crate::topic_display::shown;
+use crate::status_row::{number, shown, status_rows, text, word};
 
 /// `HOLD`. The most specific cause sorts first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

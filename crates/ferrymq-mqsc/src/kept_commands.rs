@@ -3,8 +3,8 @@
 use ferrymq_objects::{AttributeForm, KeptKind, ObjectKind};
 
 use crate::SyntaxError;
+use crate::clauses::{Clauses, Collector, choice, object_name, once, several, wrong, yes_no};
 use crate::lex::Clause;
-use crate::parse::{Clauses, Collector, choice, object_name, once, several, wrong, yes_no};
 use crate::statement::{Statement, settable_words};
 
 /// `SET POLICY`: it replaces what is there. Several signers and recipients may have a clause each.

@@ -1,7 +1,7 @@
 //! The keywords of a command that may have a syntax error.
 
 use crate::lex::lex;
-use crate::parse::parse;
+use crate::syntax::parse;
 use crate::words::{noun, verb};
 
 /// A word of a command, in upper case. Verbs and object types are written in full.

@@ -6,7 +6,7 @@ use ferrymq_objects::{
 };
 use ferrymq_types::{ObjectName, QueueName};
 
-use crate::display::{DisplayedObject, text, word};
+use crate::found::{DisplayedObject, text, word};
 
 /// Delays that are shown of a schedule.
 const DELAYS_SHOWN: u32 = 10;

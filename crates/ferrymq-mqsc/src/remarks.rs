@@ -9,7 +9,8 @@ use ferrymq_types::{AttributeValue, CipherSpec};
 use crate::statement::{Pattern, Statement};
 
 /// What a setting does, from the reason in its [`NoEffect`]. The reason of one that refuses callers ends by saying so; that goes first.
-pub(crate) fn consequence(why: &str) -> String {
+#[must_use]
+pub fn consequence(why: &str) -> String {
     match why.rsplit_once("; ").unwrap_or_default() {
         (cause, refusal) if refusal.ends_with("nobody while this is set") => {
             format!("ends inbound connections, and {refusal}: {cause}")
@@ -26,7 +27,8 @@ pub(crate) fn consequence(why: &str) -> String {
 
 impl Statement {
     /// Whether all that it does is to be kept and shown.
-    pub(crate) fn is_in_vain(&self) -> bool {
+    #[must_use]
+    pub fn is_in_vain(&self) -> bool {
         if let Self::Define {
             kind: ObjectKind::Kept(kind),
             ..
@@ -42,7 +44,8 @@ impl Statement {
     }
 
     /// What of it has no effect, and why: attributes, or the noun of the whole.
-    pub(crate) fn in_vain(&self) -> Vec<(&str, NoEffect)> {
+    #[must_use]
+    pub fn in_vain(&self) -> Vec<(&str, NoEffect)> {
         match self {
             Self::Define {
                 kind, attributes, ..
@@ -154,7 +157,8 @@ impl Statement {
     }
 
     /// The warning for an `SSLCIPH` of IBM MQ that FerryMQ never negotiates.
-    pub(crate) fn unsupported_cipher_spec(&self) -> Option<OperatorMessage> {
+    #[must_use]
+    pub fn unsupported_cipher_spec(&self) -> Option<OperatorMessage> {
         let (Self::Define { attributes, .. } | Self::Alter { attributes, .. }) = self else {
             return None;
         };

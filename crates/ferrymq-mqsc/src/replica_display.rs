@@ -2,12 +2,11 @@
 
 use ferrymq_objects::QueueManager;
 
-use crate::display::{DisplayedObject, selected};
-use crate::display_table::{number, status_rows, text, word, yes_no};
+use crate::found::{DisplayedObject, selected};
 use crate::runtime_display::queue_manager_status;
 use crate::statement::Display;
 use crate::status::QueueManagerStatus;
-use crate::topic_display::shown;
+use crate::status_row::{number, shown, status_rows, text, word, yes_no};
 
 /// The replicas of a queue manager, as the active one sees them.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

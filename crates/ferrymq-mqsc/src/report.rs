@@ -4,7 +4,7 @@ use ferrymq_objects::{Applied, AttributeValue, CommandError, ObjectClass, Operat
 use ferrymq_types::{ReasonCode, mqrccf};
 
 use crate::SyntaxError;
-use crate::display::{DisplayedObject, clean};
+use crate::found::{DisplayedObject, clean};
 use crate::script::ScriptError;
 use crate::secrets::{SecretMask, Secrets};
 use crate::statement::{AuthorityQuery, Display, DisplayNoun, RightsQuery};

@@ -7,11 +7,10 @@ use std::collections::BTreeMap;
 use ferrymq_objects::{AttributeValue, KeptKind, KeptObject, QueueManager};
 use ferrymq_types::QueueName;
 
-use crate::display::Found;
-use crate::display_table::{date, number, status_rows, text, time, word, yes_no};
+use crate::found::{Found, keyed};
 use crate::statement::{Display, Pattern};
 use crate::status::{ConnectionStatus, OpenObject, QueueManagerStatus};
-use crate::topic_display::{keyed, shown};
+use crate::status_row::{date, number, shown, status_rows, text, time, word, yes_no};
 
 status_rows! {
     CONNECTION_STATUS: ConnectionStatus;

@@ -34,7 +34,8 @@ pub struct Place {
 
 impl Place {
     /// A place on one line.
-    pub(crate) fn at(line: u64) -> Self {
+    #[must_use]
+    pub fn at(line: u64) -> Self {
         Self {
             parts: vec![(0, line)],
         }
@@ -53,7 +54,8 @@ impl Place {
     }
 
     /// The last line whose part begins where `is_before` says so, which is true up to some place in the command.
-    pub(crate) fn last_line_where(&self, is_before: impl Fn(usize) -> bool) -> u64 {
+    #[must_use]
+    pub fn last_line_where(&self, is_before: impl Fn(usize) -> bool) -> u64 {
         let count = self.parts.partition_point(|(begin, _)| is_before(*begin));
         let last = count.checked_sub(1).and_then(|at| self.parts.get(at));
         last.map_or(self.first_line(), |(_, line)| *line)

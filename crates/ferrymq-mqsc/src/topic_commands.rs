@@ -3,8 +3,8 @@
 use ferrymq_types::TopicString;
 
 use crate::SyntaxError;
+use crate::clauses::{Clauses, choice, once, value, wrong};
 use crate::lex::Clause;
-use crate::parse::{Clauses, choice, once, value, wrong};
 use crate::statement::Statement;
 
 /// A topic string, perhaps with wildcards.

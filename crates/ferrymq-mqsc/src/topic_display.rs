@@ -9,12 +9,12 @@ use ferrymq_objects::{
 };
 use ferrymq_types::{topic_and_above, topic_matches};
 
-use crate::display::{Found, kept};
-use crate::display_table::{
-    Shown, StatusRow, date, number, plain, status_rows, text, time, word, yes_no,
-};
+use crate::found::{Found, kept, keyed};
 use crate::statement::{Display, Pattern, TopicView};
 use crate::status::{PublisherStatus, RuntimeStatus, SubscriptionStatus, TopicRuntime};
+use crate::status_row::{
+    Shown, StatusRow, date, number, plain, shown, status_rows, text, time, word, yes_no,
+};
 
 /// `ACTCONN`; zeros for none.
 fn connection(id: Option<u64>) -> Option<AttributeValue> {
@@ -112,30 +112,6 @@ pub(crate) fn topic_status_words(view: TopicView) -> Vec<&'static str> {
         .into_iter()
         .map(|(keyword, _)| keyword)
         .collect()
-}
-
-pub(crate) fn shown<T>(
-    rows: &'static [StatusRow<T>],
-    of: &T,
-) -> Vec<(&'static str, AttributeValue)> {
-    let all = rows.iter();
-    all.filter_map(|r| Some((r.keyword, (r.get)(of)?)))
-        .collect()
-}
-
-/// Takes the keys out of what is shown, in their order.
-pub(crate) fn keyed(
-    heading: &'static str,
-    first: Vec<(&'static str, AttributeValue)>,
-    keys: &[&str],
-    all: Vec<(&'static str, AttributeValue)>,
-) -> Found {
-    let (of_key, rest): (Vec<_>, Vec<_>) = all.into_iter().partition(|(k, _)| keys.contains(k));
-    Found {
-        heading,
-        keys: first.into_iter().chain(of_key).collect(),
-        rest,
-    }
 }
 
 /// `DISPLAY SUB`: those of commands, as they are defined, and those that only the queue manager knows.

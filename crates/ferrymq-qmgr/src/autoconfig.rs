@@ -15,8 +15,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use ferrymq_conversion::text_file::{self, Syntax};
-use ferrymq_mqsc::{Protection, ScriptCommand, Statement, fill_inserts, parse, read_script_with};
+use ferrymq_mqsc::{Statement, parse};
 use ferrymq_objects::{KeptKind, ObjectKind, OperatorMessage};
+use ferrymq_scripts::{Protection, ScriptCommand, fill_inserts, read_script_with};
 use ferrymq_types::QueueManagerName;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tracing::{error, info, warn};

@@ -495,7 +495,7 @@ impl Executor<'_> {
         });
         let (name, now) = (self.name().clone(), host.clock().now());
         let mut action = action.suited_to(version);
-        ferrymq_mqsc::fill_own_address(&mut action, &self.objects(), |_| {
+        ferrymq_scripts::fill_own_address(&mut action, &self.objects(), |_| {
             Some(own_address::of_queue_manager(
                 self.server.replication(),
                 self.name(),

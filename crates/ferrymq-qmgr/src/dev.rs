@@ -48,7 +48,7 @@ ALTER QMGR DEADQ(DEV.DEAD.LETTER.QUEUE)
 ";
 
 static SCRIPT: LazyLock<String> =
-    LazyLock::new(|| [OBJECTS, ferrymq_mqsc::DEFAULT_POLICY].concat());
+    LazyLock::new(|| [OBJECTS, ferrymq_scripts::DEFAULT_POLICY].concat());
 
 /// The configuration of a try-out node.
 #[must_use]

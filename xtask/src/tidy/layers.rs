@@ -56,6 +56,16 @@ const CRATES: &[(&str, Layer, May)] = &[
         May::Use(&["ferrymq-types", "ferrymq-objects", "ferrymq-authority"]),
     ),
     (
+        "ferrymq-scripts",
+        Layer::Core,
+        May::Use(&[
+            "ferrymq-types",
+            "ferrymq-objects",
+            "ferrymq-authority",
+            "ferrymq-mqsc",
+        ]),
+    ),
+    (
         "ferrymq-authority",
         Layer::Core,
         May::Use(&["ferrymq-types", "ferrymq-objects"]),

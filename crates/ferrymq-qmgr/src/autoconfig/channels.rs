@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_mqsc::{Change, Definition, Rehearsal, Statement, export, parse, plan};
+use ferrymq_mqsc::{Definition, Statement, export, parse};
 use ferrymq_objects::{Action, QueueManager};
+use ferrymq_scripts::{Change, Rehearsal, plan};
 use ferrymq_types::ChannelName;
 
 use crate::queue_managers::LocalQueueManager;

@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ferrymq_mqsc::{Rehearsal, Statement, parse};
+use ferrymq_mqsc::{Statement, parse};
 use ferrymq_objects::{
     AttributeValue, AuthorityObject, DeleteKind, KeptKind, KeptName, ObjectKind, QueueManager,
 };
+use ferrymq_scripts::Rehearsal;
 use ferrymq_types::{QueueManagerName, QueueName};
 
 use super::moves::{keep_messages, skip};

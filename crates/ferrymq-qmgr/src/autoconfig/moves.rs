@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use ferrymq_mqsc::{Rehearsal, Statement, is_local, parse, purged_queue};
+use ferrymq_mqsc::{Statement, parse};
 use ferrymq_objects::{DeleteKind, QueueManager};
+use ferrymq_scripts::{Rehearsal, is_local, purged_queue};
 use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
 use serde::{Deserialize, Serialize};
 use tracing::{info, warn};

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_engine::Failure;
-use ferrymq_mqsc::{Statement, is_interruption, parse};
+use ferrymq_mqsc::{Statement, parse};
+use ferrymq_scripts::is_interruption;
 use ferrymq_types::{QueueManagerName, ReasonCode, mqrccf};
 use serde::{Deserialize, Serialize};
 use tracing::{error, warn};

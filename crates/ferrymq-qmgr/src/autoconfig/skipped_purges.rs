@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use ferrymq_engine::Failure;
-use ferrymq_mqsc::{Statement, needed_purge, parse, purged_queue};
+use ferrymq_mqsc::{Statement, parse};
 use ferrymq_objects::QueueManager;
+use ferrymq_scripts::{needed_purge, purged_queue};
 
 use super::moves::filled_queues;
 use crate::engine_thread::handle::unexpected;

@@ -1,8 +1,9 @@
 //! What a change of definitions means for failed messages.
 
 use ferrymq_engine::{DeadLetterReply, DeadLetterRequest, Failure};
-use ferrymq_mqsc::{Answer, dead_letter_problem, exclusive_model_problem, exposed_by};
+use ferrymq_mqsc::{Answer, dead_letter_problem};
 use ferrymq_objects::{Action, AttributeValue, ObjectKind, OperatorMessage};
+use ferrymq_scripts::{exclusive_model_problem, exposed_by};
 use ferrymq_types::QueueName;
 
 use super::{Executor, changed_object};
@@ -48,7 +49,7 @@ impl Executor<'_> {
             return answer;
         };
         let mut remarks = Box::pin(self.queue_warnings(action)).await;
-        remarks.extend(ferrymq_mqsc::authentication_warning(
+        remarks.extend(ferrymq_scripts::authentication_warning(
             &self.objects(),
             action,
         ));

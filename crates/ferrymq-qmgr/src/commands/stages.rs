@@ -10,11 +10,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ferrymq_engine::Failure;
-use ferrymq_mqsc::{
-    ALREADY_EXISTS, Answer, FailureRule, Statement, is_ignorable, is_interruption, parse,
-    runs_alone, without_secrets,
-};
+use ferrymq_mqsc::{Answer, Statement, parse, without_secrets};
 use ferrymq_objects::{DeleteKind, KeptKind, KeptName, ObjectClass, ObjectKind, RETAINED_QUEUE};
+use ferrymq_scripts::{ALREADY_EXISTS, FailureRule, is_ignorable, is_interruption, runs_alone};
 use ferrymq_types::{QueueName, ReasonCode, mqrccf};
 use futures::FutureExt as _;
 use serde::{Deserialize, Serialize};

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ferrymq_mqsc::{Answer, FailureRule, Protection, RunOrder, Statement, without_secrets};
+use ferrymq_mqsc::{Answer, Statement, without_secrets};
 use ferrymq_objects::{Action, Command, Definitions, KeptKind, ObjectKind, OperatorMessage};
+use ferrymq_scripts::{FailureRule, Protection, RunOrder};
 use ferrymq_types::QueueName;
 
 use super::{

@@ -41,7 +41,8 @@ pub(crate) fn select_amqp_channel(
 
 #[cfg(test)]
 mod tests {
-    use ferrymq_mqsc::{Rehearsal, parse};
+    use ferrymq_mqsc::parse;
+    use ferrymq_scripts::Rehearsal;
 
     use super::*;
 

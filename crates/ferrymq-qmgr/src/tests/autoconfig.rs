@@ -4,7 +4,8 @@ mod moves;
 
 use std::collections::BTreeMap;
 
-use ferrymq_mqsc::{export, is_refused_by_rule};
+use ferrymq_mqsc::export;
+use ferrymq_scripts::is_refused_by_rule;
 use proptest::prelude::Rng as _;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 

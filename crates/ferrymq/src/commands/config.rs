@@ -6,9 +6,10 @@ mod import;
 use std::path::Path;
 
 use ferrymq_conversion::text_file::Syntax;
-use ferrymq_mqsc::{
-    Change, FindingKind, Judgement, Rehearsal, ScriptCommand, Verdict, export_portable, findings,
-    lost_access, newly_exposed, propose, read_script, refused_publications, risks,
+use ferrymq_mqsc::export_portable;
+use ferrymq_scripts::{
+    Change, FindingKind, Judgement, Rehearsal, ScriptCommand, Verdict, findings, lost_access,
+    newly_exposed, propose, read_script, refused_publications, risks,
 };
 use serde::Serialize;
 

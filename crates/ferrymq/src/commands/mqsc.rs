@@ -9,9 +9,8 @@ use std::collections::VecDeque;
 use ferrymq_client::admin_wire::{DisplayedObject, RunMqscResponse};
 use ferrymq_client::{COMMANDS_TOGETHER_MAX, ClientError};
 use ferrymq_conversion::text_file::Syntax;
-use ferrymq_mqsc::{
-    Answer, FailureRule, Place, Report, RunOrder, ScriptError, ScriptReader, Statement, parse,
-};
+use ferrymq_mqsc::{Answer, Place, Report, ScriptError, ScriptReader, Statement, parse};
+use ferrymq_scripts::{FailureRule, RunOrder};
 use serde::Serialize;
 use serde_json::{Map, Value};
 use tokio::sync::mpsc;

@@ -1,8 +1,9 @@
 //! Runs a plan: checks it, prepares its subscriptions, closes its queues and senders, and proposes it as one entry of the log.
 
 use ferrymq_metadata::{Dependency, Plan, ProposeError};
-use ferrymq_mqsc::{Answer, authentication_warning, without_secrets};
+use ferrymq_mqsc::{Answer, without_secrets};
 use ferrymq_objects::OperatorMessage;
+use ferrymq_scripts::authentication_warning;
 use ferrymq_types::ReasonCode;
 use tokio::sync::MutexGuard;
 use tokio_util::sync::CancellationToken;

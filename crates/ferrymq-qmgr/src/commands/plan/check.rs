@@ -6,11 +6,12 @@ use std::sync::Arc;
 
 use ferrymq_engine::FALLBACK_QUEUE;
 use ferrymq_metadata::{Dependency, Plan, PlanWriter, Preconditions, ProposeError};
-use ferrymq_mqsc::{Answer, Statement, sets_authentication};
+use ferrymq_mqsc::{Answer, Statement};
 use ferrymq_objects::{
     Action, Applied, CommandError, DefinitionKey, Definitions, DeleteKind, KeptKind, KeptName,
     ObjectKind, QueueManager, RETAINED_QUEUE,
 };
+use ferrymq_scripts::sets_authentication;
 use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
 
 use super::closing::IdleObjects;

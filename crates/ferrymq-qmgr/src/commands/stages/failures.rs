@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ferrymq_mqsc::{Answer, FailureRule, is_interruption, may_end_at};
+use ferrymq_mqsc::Answer;
 use ferrymq_objects::QueueManager;
+use ferrymq_scripts::{FailureRule, is_interruption, may_end_at};
 
 use super::{Rules, describe_missed};
 use crate::queue_managers::LocalQueueManager;

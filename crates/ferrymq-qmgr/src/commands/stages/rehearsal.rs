@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use ferrymq_engine::Failure;
 use ferrymq_metadata::PlanWriter;
-use ferrymq_mqsc::{
-    ALREADY_EXISTS, Answer, InterimAccess, OTHER_TYPE, Protection, Statement, emptied_queue,
-    gains_reader, lacks_restriction, opens_anything, parse, queue_to_empty,
-};
+use ferrymq_mqsc::{Answer, Statement, parse};
 use ferrymq_objects::{Action, Command, Definitions, QueueManager};
+use ferrymq_scripts::{
+    ALREADY_EXISTS, InterimAccess, OTHER_TYPE, Protection, emptied_queue, gains_reader,
+    lacks_restriction, opens_anything, queue_to_empty,
+};
 use ferrymq_types::{QueueManagerName, QueueName, ReasonCode};
 
 use super::{Order, Refusal, Rules, StageResult, describe_missed, number, quoted};

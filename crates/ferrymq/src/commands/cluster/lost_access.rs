@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ferrymq_client::{Client, UpgradeState};
-use ferrymq_mqsc::lost_access;
 use ferrymq_objects::Command;
+use ferrymq_scripts::lost_access;
 use futures::{StreamExt as _, stream};
 use tokio::time::timeout;
 

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use ferrymq_client::admin_wire::RunMqscResponse;
 use ferrymq_client::{Client, ClientError};
-use ferrymq_mqsc::{Change, Definition, Rehearsal, Statement, Subject, protecting_records};
+use ferrymq_mqsc::{Definition, Statement, Subject};
 use ferrymq_objects::{AttributeValue, KeptKind, ObjectKind};
+use ferrymq_scripts::{Change, Rehearsal, protecting_records};
 use ferrymq_types::ReasonCode;
 
 use super::{ChangeDocument, PlanDocument, planned};

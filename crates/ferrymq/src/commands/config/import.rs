@@ -9,11 +9,12 @@ use std::path::Path;
 
 use ferrymq_client::admin_wire::RunMqscResponse;
 use ferrymq_conversion::text_file::Syntax;
-use ferrymq_mqsc::{
-    Product, Rehearsal, RunOrder, Statement, Translated, Verdict, inherited_access, is_ignorable,
+use ferrymq_mqsc::Statement;
+use ferrymq_objects::{AuthorityChange, QueueManager, quote};
+use ferrymq_scripts::{
+    Product, Rehearsal, RunOrder, Translated, Verdict, inherited_access, is_ignorable,
     is_refused_by_rule, newly_exposed, newly_withheld, read_script, translate,
 };
-use ferrymq_objects::{AuthorityChange, QueueManager, quote};
 use ferrymq_types::ReasonCode;
 use serde::Serialize;
 

@@ -103,7 +103,7 @@ pub(super) fn definitions(node: &Node, all: &[Node]) -> String {
         include_str!("objects.mqsc"),
         qmgr = node.queue_manager(),
         amqp_port = node.port(Listener::Amqp),
-        policy = ferrymq_mqsc::DEFAULT_POLICY,
+        policy = ferrymq_scripts::DEFAULT_POLICY,
         order = order,
         links = links,
         client_channels = client_channels,

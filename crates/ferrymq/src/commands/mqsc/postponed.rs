@@ -2,7 +2,8 @@
 
 use std::collections::VecDeque;
 
-use ferrymq_mqsc::{Place, Report, RunOrder, ScriptError, without_secrets};
+use ferrymq_mqsc::{Place, Report, ScriptError, without_secrets};
+use ferrymq_scripts::RunOrder;
 
 type Command = Result<String, ScriptError>;
 

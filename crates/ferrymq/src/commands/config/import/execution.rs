@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use ferrymq_client::admin_wire::RunMqscResponse;
 use ferrymq_client::{COMMANDS_TOGETHER_MAX, ClientError};
-use ferrymq_mqsc::{FailureRule, Statement};
+use ferrymq_mqsc::Statement;
 use ferrymq_objects::{Action, DefinitionKey};
+use ferrymq_scripts::FailureRule;
 use ferrymq_types::ReasonCode;
 
 use super::stages::Stage;

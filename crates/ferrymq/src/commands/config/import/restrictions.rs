@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use ferrymq_client::ClientError;
-use ferrymq_mqsc::{
-    ALREADY_EXISTS, OTHER_TYPE, Protection, Rehearsal, ScriptCommand, Statement, lacks_restriction,
+use ferrymq_mqsc::Statement;
+use ferrymq_scripts::{
+    ALREADY_EXISTS, OTHER_TYPE, Protection, Rehearsal, ScriptCommand, lacks_restriction,
 };
 use ferrymq_types::{ReasonCode, mqrccf};
 

@@ -1,6 +1,7 @@
 //! Finds the definitions of an import that must take effect together, so that it can end after any step without exposing messages.
 
-use ferrymq_mqsc::{InterimAccess, Rehearsal, Statement, runs_alone};
+use ferrymq_mqsc::Statement;
+use ferrymq_scripts::{InterimAccess, Rehearsal, runs_alone};
 
 const NO_PLANS: &str = "The definitions cannot take effect together, because they exceed 3 MiB when compressed. Split the file, or put restrictions before grants.";
 
