@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Instant;
 
 use ferrymq_client::{Client, ClientError};
+use ferrymq_operations::Operations as _;
 use ferrymq_tests::cluster::{Nodes, binary};
 use ferrymq_tests::command_line::assert_has;
 use ferrymq_tests::traffic::{get_from, put_to};

@@ -2,6 +2,7 @@
 
 use std::process::Command;
 
+use ferrymq_operations::Operations as _;
 use ferrymq_tests::cluster::{Nodes, binary};
 use ferrymq_tests::command_line::{assert_has, check, json, text};
 use ferrymq_tests::small_disk::SmallDisk;

@@ -9,6 +9,7 @@ use ferrymq_client::admin_wire::{
     move_messages_request::To,
 };
 use ferrymq_client::{Client, ConsumeMode, Session, wire};
+use ferrymq_operations::Operations as _;
 use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes};
 use ferrymq_tests::command_line::{Dev, Home, assert_has, check, json, text};
 use ferrymq_tests::traffic::{browse_of, described, get_from, get_waiting, put_to, text_property};
@@ -48,7 +49,7 @@ async fn browse(client: &Client, queue: &str) -> Vec<wire::Message> {
 
 async fn groups(nodes: &Nodes) -> Vec<DeadGroup> {
     let client = nodes.admin_client(1).await;
-    client.dlq().groups("").await.expect("groups")
+    client.admin().groups("").await.expect("groups")
 }
 
 /// Everything on a queue goes back to where it failed.
@@ -71,7 +72,7 @@ async fn retry(nodes: &Nodes, queue: &str, filter: MoveFilter) -> MoveMessagesRe
 
 async fn move_messages(nodes: &Nodes, request: MoveMessagesRequest) -> MoveMessagesResponse {
     let client = nodes.admin_client(1).await;
-    let mut answers = client.dlq().move_messages(request).await.expect("moving");
+    let mut answers = client.admin().stream(request).await.expect("moving");
     let mut last = MoveMessagesResponse::default();
     while let Some(answer) = answers.next().await.expect("an answer") {
         last = answer;
@@ -446,12 +447,12 @@ async fn regression_the_account_names_the_operator_of_a_queue_manager_elsewhere(
         limit: Some(1),
         ..MoveMessagesRequest::default()
     };
-    let mut answers = client.dlq().move_messages(request).await.expect("moving");
+    let mut answers = client.admin().stream(request).await.expect("moving");
     while answers.next().await.expect("an answer").is_some() {}
     nodes.mqsc(1, 2, "CLEAR QLOCAL(A)").await.expect("cleared");
     let admin = client.admin();
     let mut entries = admin
-        .account(ListAccountRequest {
+        .stream(ListAccountRequest {
             queue_manager: "QM2".into(),
             ..ListAccountRequest::default()
         })
@@ -465,12 +466,12 @@ async fn regression_the_account_names_the_operator_of_a_queue_manager_elsewhere(
     assert_eq!(who, [admin("moved"), admin("cleared")]);
 
     // The dead one is found and read from here too, with what is known of it.
-    let groups = client.dlq().groups("QM2").await.expect("groups");
+    let groups = client.admin().groups("QM2").await.expect("groups");
     assert_eq!((groups[0].reason, groups[0].count), (9011, 1));
     let mut dead = browse(&application, "DEAD").await;
     let id = dead.remove(0).descriptor.expect("described").message_id;
     let id = MessageId::from_slice(&id).expect("an id");
-    let found = client.dlq().message("QM2", id).await.expect("found");
+    let found = client.admin().read_message("QM2", id).await.expect("found");
     let found = found.message.and_then(|m| m.descriptor).expect("described");
     let death = found.failure.and_then(|f| f.current).expect("dead");
     assert_eq!(

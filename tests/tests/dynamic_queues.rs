@@ -1,6 +1,7 @@
 //! Model and dynamic queues, and attributes, over sessions with a real node.
 
 use ferrymq_client::{Client, Queue, Session, wire};
+use ferrymq_operations::Operations as _;
 use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes, binary};
 use ferrymq_tests::traffic::{
     get_call, get_from, get_within, non_persistent, open_input, open_output, put_to,

@@ -1,6 +1,7 @@
 //! Messages as long as any may be, on a real node with default settings.
 
 use ferrymq_client::Session;
+use ferrymq_operations::Operations as _;
 use ferrymq_tests::cluster::{Nodes, crash_points_binary};
 use ferrymq_tests::traffic::{browse_of, get_from, put_to};
 use ferrymq_types::MESSAGE_LENGTH_MAX;

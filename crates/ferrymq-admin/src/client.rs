@@ -1,16 +1,16 @@
-//! Typed calls to the node's gRPC services, in process.
+//! The node's gRPC services in process, and the operations that only REST and the console need.
 
 use std::time::Duration;
 
-use ferrymq_message::Message;
 use ferrymq_mqsc::Command;
+use ferrymq_operations::{Call, Message, Operations as _, Responses, Transport, in_process};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::v1::messaging_client::MessagingClient;
 use ferrymq_types::{MESSAGE_LENGTH_MAX, QueueName, ReasonCode};
 use futures::TryStreamExt as _;
 use futures::future::BoxFuture;
 use tonic::service::Routes;
-use tonic::{Response, Status};
+use tonic::{Request, Response, Status, Streaming};
 
 use crate::error::{Error, Result};
 use crate::mqsc::{self, Object};
@@ -46,49 +46,48 @@ impl dyn Principal {
 
 /// The administration services, with one caller's identity.
 #[derive(Debug, Clone)]
-pub(crate) struct Client(Routes);
+pub(crate) struct Client {
+    services: Routes,
+    has_time_limit: bool,
+}
+
+#[tonic::async_trait]
+impl Transport for Client {
+    type Error = Error;
+
+    async fn call<C: Call>(&self, request: C) -> Result<C::Response> {
+        let response = C::send(in_process(self.services.clone()), Request::new(request));
+        if self.has_time_limit {
+            call(response).await
+        } else {
+            Ok(response.await?.into_inner())
+        }
+    }
+
+    fn follow<T: Send + 'static>(&self, stream: Streaming<T>) -> Responses<T, Error> {
+        Responses::new(stream.map_err(Error::from))
+    }
+
+    fn incomplete_response() -> Error {
+        let text = "the queue manager's response does not match the request";
+        Error::of(ReasonCode::UNEXPECTED_ERROR, text)
+    }
+}
 
 impl Client {
     pub(crate) const fn new(services: Routes) -> Self {
-        Self(services)
+        Self {
+            services,
+            has_time_limit: true,
+        }
     }
 
-    pub(crate) fn admin(&self) -> pb::admin_client::AdminClient<Routes> {
-        pb::admin_client::AdminClient::new(self.0.clone())
-            .max_decoding_message_size(RESPONSE_BYTES_MAX)
-    }
-
-    pub(crate) fn dlq(&self) -> pb::dlq_client::DlqClient<Routes> {
-        pb::dlq_client::DlqClient::new(self.0.clone()).max_decoding_message_size(RESPONSE_BYTES_MAX)
-    }
-
-    pub(crate) fn monitor(&self) -> pb::monitor_client::MonitorClient<Routes> {
-        pb::monitor_client::MonitorClient::new(self.0.clone())
-            .max_decoding_message_size(RESPONSE_BYTES_MAX)
-    }
-
-    pub(crate) async fn releases(&self) -> Result<pb::ListReleasesResponse> {
-        let mut client = pb::diagnostics_client::DiagnosticsClient::new(self.0.clone());
-        call(client.list_releases(pb::ListReleasesRequest {})).await
-    }
-
-    pub(crate) fn auth(&self) -> pb::auth_client::AuthClient<Routes> {
-        pb::auth_client::AuthClient::new(self.0.clone())
-    }
-
-    /// Runs an MQSC command and returns its report, even if the command failed.
-    pub(crate) async fn mqsc(
-        &self,
-        qmgr: &str,
-        command: String,
-        seen: Option<u64>,
-    ) -> Result<pb::RunMqscResponse> {
-        let request = pb::RunMqscRequest {
-            queue_manager: qmgr.to_owned(),
-            command,
-            seen,
-        };
-        call(self.admin().run_mqsc(request)).await
+    /// For a call that may take minutes.
+    pub(crate) fn without_time_limit(self) -> Self {
+        Self {
+            has_time_limit: false,
+            ..self
+        }
     }
 
     /// Runs an MQSC command that must succeed.
@@ -97,8 +96,8 @@ impl Client {
         qmgr: &str,
         command: Command,
     ) -> Result<pb::RunMqscResponse> {
-        let (text, seen) = (command.text().to_owned(), command.seen());
-        mqsc::succeeded(self.mqsc(qmgr, text, seen).await?)
+        let report = self.run_mqsc_having_seen(qmgr, command.text(), command.seen());
+        mqsc::succeeded(report.await?)
     }
 
     /// Runs a DISPLAY command. It is no error if nothing matches.
@@ -132,45 +131,10 @@ impl Client {
         })
     }
 
-    pub(crate) async fn members(&self) -> Result<pb::ListMembersResponse> {
-        call(self.admin().list_members(pb::ListMembersRequest {})).await
-    }
-
-    pub(crate) async fn transfer_leadership(&self, member: String) -> Result<()> {
-        let mut cluster = pb::cluster_client::ClusterClient::new(self.0.clone());
-        call(cluster.move_leadership(pb::MoveLeadershipRequest { member }))
-            .await
-            .map(drop)
-    }
-
-    pub(crate) async fn replica_sets(&self) -> Result<Vec<pb::ReplicaSet>> {
-        let mut service = pb::replication_client::ReplicationClient::new(self.0.clone());
-        Ok(
-            call(service.list_replicas(pb::ListReplicasRequest::default()))
-                .await?
-                .replica_sets,
-        )
-    }
-
-    pub(crate) async fn uniform_clusters(&self) -> Result<Vec<pb::UniformCluster>> {
-        let mut service = pb::monitor_client::MonitorClient::new(self.0.clone());
-        let request = pb::ListUniformClustersRequest::default();
-        Ok(call(service.list_uniform_clusters(request)).await?.clusters)
-    }
-
     /// The uniform cluster of a queue manager.
     pub(crate) async fn cluster_of(&self, qmgr: &str) -> Result<Option<pb::UniformCluster>> {
         let mut clusters = self.uniform_clusters().await?.into_iter();
         Ok(clusters.find(|cluster| cluster.members.iter().any(|member| member == qmgr)))
-    }
-
-    pub(crate) async fn switch_active(&self, qmgr: &str, node: &str) -> Result<()> {
-        let mut service = pb::replication_client::ReplicationClient::new(self.0.clone());
-        let request = pb::SwitchActiveRequest {
-            queue_manager: qmgr.to_owned(),
-            node: node.to_owned(),
-        };
-        call(service.switch_active(request)).await.map(drop)
     }
 
     pub(crate) async fn status(
@@ -182,7 +146,7 @@ impl Client {
             queue_manager: qmgr.to_owned(),
             queue_prefix: queue_prefix.to_owned(),
         };
-        call(self.monitor().get_status(request)).await
+        self.call(request).await
     }
 
     /// The status of the queue with exactly this name.
@@ -193,28 +157,6 @@ impl Client {
             .find(|queue| QueueName::are_same(&queue.name, name)))
     }
 
-    pub(crate) async fn groups(&self, qmgr: &str) -> Result<Vec<pb::DeadGroup>> {
-        let request = pb::ListGroupsRequest {
-            queue_manager: qmgr.to_owned(),
-        };
-        let pages = call(self.dlq().list_groups(request)).await?;
-        Ok(pages.map_ok(|page| page.groups).try_concat().await?)
-    }
-
-    pub(crate) async fn alerts(&self, qmgr: &str) -> Result<Vec<pb::Alert>> {
-        let request = pb::ListAlertsRequest {
-            queue_manager: qmgr.to_owned(),
-        };
-        Ok(call(self.dlq().list_alerts(request)).await?.alerts)
-    }
-
-    pub(crate) async fn jobs(&self, qmgr: &str) -> Result<Vec<pb::Job>> {
-        let request = pb::ListJobsRequest {
-            queue_manager: qmgr.to_owned(),
-        };
-        Ok(call(self.dlq().list_jobs(request)).await?.jobs)
-    }
-
     pub(crate) async fn job(&self, qmgr: &str, id: u32) -> Result<pb::Job> {
         let job = self.jobs(qmgr).await?.into_iter().find(|job| job.id == id);
         job.ok_or_else(|| Error::not_found(format!("{qmgr} has no job {id}")))
@@ -223,39 +165,15 @@ impl Client {
     /// Creates a redrive job and starts it.
     pub(crate) async fn start_job(&self, plan: pb::PlanJobRequest) -> Result<pb::Job> {
         let qmgr = plan.queue_manager.clone();
-        let planned = call(self.dlq().plan_job(plan)).await?;
-        let id = planned.job.unwrap_or_default().id;
-        let started = self.control_job(&qmgr, id, "resume").await;
+        let id = self.plan_job(plan).await?.id;
+        let started = self.control_job(&qmgr, id, pb::JobControl::Start).await;
         if started
             .as_ref()
             .is_err_and(|error| error.status.is_client_error())
         {
-            self.control_job(&qmgr, id, "cancel").await?;
+            self.control_job(&qmgr, id, pb::JobControl::Cancel).await?;
         }
         started
-    }
-
-    pub(crate) async fn control_job(&self, qmgr: &str, id: u32, verb: &str) -> Result<pb::Job> {
-        let control = match verb {
-            "resume" => pb::JobControl::Start,
-            "pause" => pb::JobControl::Pause,
-            "cancel" => pb::JobControl::Cancel,
-            "undo" => pb::JobControl::Undo,
-            _ => {
-                return Err(Error::invalid(
-                    "the action must be pause, resume, cancel or undo",
-                ));
-            }
-        };
-        let request = pb::ControlJobRequest {
-            queue_manager: qmgr.to_owned(),
-            id,
-            control: control.into(),
-        };
-        Ok(call(self.dlq().control_job(request))
-            .await?
-            .job
-            .unwrap_or_default())
     }
 
     /// Entries of the message log, newest first.
@@ -264,7 +182,7 @@ impl Client {
         search: pb::SearchLogRequest,
     ) -> Result<Vec<pb::ListAccountResponse>> {
         if search.event.is_some() || search.user.is_some() || search.until_ms.is_some() {
-            return Ok(call(self.dlq().search_log(search)).await?.entries);
+            return Ok(self.call(search).await?.entries);
         }
         // Unlike a search, this has no limit.
         self.log(pb::ListAccountRequest {
@@ -279,10 +197,7 @@ impl Client {
         &self,
         request: pb::ListAccountRequest,
     ) -> Result<Vec<pb::ListAccountResponse>> {
-        let mut entries: Vec<_> = call(self.admin().list_account(request))
-            .await?
-            .try_collect()
-            .await?;
+        let mut entries: Vec<_> = self.call(request).await?.try_collect().await?;
         entries.sort_by_key(|entry| std::cmp::Reverse(entry.number));
         Ok(entries)
     }
@@ -304,15 +219,15 @@ impl Client {
     }
 }
 
-pub(crate) fn browse_request(
-    qmgr: &str,
-    queue: &str,
-    filter: pb::MoveFilter,
-) -> pb::BrowseMessagesRequest {
-    pb::BrowseMessagesRequest {
-        queue_manager: qmgr.to_owned(),
-        queue: queue.to_owned(),
-        filter: Some(filter),
-        ..Default::default()
+/// The action on a redrive job that a request names.
+pub(crate) fn job_control(verb: &str) -> Result<pb::JobControl> {
+    match verb {
+        "resume" => Ok(pb::JobControl::Start),
+        "pause" => Ok(pb::JobControl::Pause),
+        "cancel" => Ok(pb::JobControl::Cancel),
+        "undo" => Ok(pb::JobControl::Undo),
+        _ => Err(Error::invalid(
+            "the action must be pause, resume, cancel or undo",
+        )),
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use ferrymq_message::{Message, property_text};
+use ferrymq_operations::{Facts, Message, property_text};
 use ferrymq_proto::{admin_v1 as pb, v1};
 use ferrymq_types::{ReasonCode, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -42,12 +42,10 @@ struct DeadLetter {
     cause: String,
     origin_queue: String,
     origin_qmgr: String,
-    /// The topic string, if the origin queue belongs to a managed subscription.
-    origin_topic: Option<String>,
-    /// The name of that subscription, if the application gave it one.
-    origin_subscription: Option<String>,
-    /// When the message was to expire.
-    original_expiry: Option<String>,
+    // `openapi.rs` lists them from their table.
+    #[serde(flatten)]
+    #[schema(value_type = BTreeMap<String, String>)]
+    facts: Facts,
     time: Option<String>,
     /// Failed deliveries in the last cycle; 0 if only a dead-letter header is known.
     attempts: u32,
@@ -158,9 +156,7 @@ impl MessageDocument {
                 cause: death.cause,
                 origin_queue: death.queue,
                 origin_qmgr: death.queue_manager,
-                origin_topic: message.origin_topic.clone(),
-                origin_subscription: message.origin_subscription.clone(),
-                original_expiry: message.original_expiry.map(|at| at.to_string()),
+                facts: message.facts.clone(),
                 time: time(death.time_ms),
                 attempts: death.failed,
             }),

@@ -2,7 +2,7 @@
 
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
-use ferrymq_message::Message;
+use ferrymq_operations::Message;
 
 pub(crate) fn download(file_name: &str, content_type: &str, body: axum::body::Body) -> Response {
     let file_name = file_name.replace(|c: char| !c.is_ascii_alphanumeric() && c != '.', "_");

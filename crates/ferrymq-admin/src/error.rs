@@ -3,8 +3,8 @@
 use axum::Extension;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use ferrymq_message::InvalidValue;
 use ferrymq_mqsc::InvalidCommand;
+use ferrymq_operations::InvalidValue;
 use ferrymq_proto::status::{self, CallError};
 use ferrymq_types::ReasonCode;
 use tonic::{Code, Status};

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::response::Response;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use ferrymq_operations::{Operations as _, Transport as _};
 use ferrymq_proto::admin_v1 as pb;
 use futures::StreamExt as _;
 use serde_json::json;
 
-use crate::client::{browse_request, call};
 use crate::documents::MessageDocument;
 use crate::download::download;
 use crate::error::{Error, Result};
@@ -39,11 +39,14 @@ impl Export {
         filter: pb::MoveFilter,
     ) -> Result<Self> {
         let request = pb::BrowseMessagesRequest {
+            queue_manager: qmgr.to_owned(),
+            queue: queue.to_owned(),
+            filter: Some(filter),
             export: true,
-            ..browse_request(qmgr, queue, filter)
+            ..Default::default()
         };
         let client = user.client();
-        let mut stream = call(client.dlq().browse_messages(request)).await?;
+        let mut stream = client.call(request).await?;
         let mut export = Self {
             user: Arc::clone(user),
             qmgr: qmgr.to_owned(),
@@ -56,7 +59,7 @@ impl Export {
             export.skipped = part.skipped;
             export.start += &line(qmgr, part);
             if export.start.len() > READ_AHEAD_BYTES {
-                let counts = client.state_counts(qmgr, queue).await?;
+                let counts = client.count_messages(qmgr, queue).await?;
                 export.skipped = export.skipped.max(counts.locked);
                 export.rest = Some(stream);
                 break;

@@ -1,14 +1,11 @@
 //! The messages on a queue with their states: one page, one message, or their counts.
 
-use ferrymq_message::Message;
+use ferrymq_operations::{Message, Transport as _};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::ReasonCode;
 
-use crate::client::{Client, call};
+use crate::client::Client;
 use crate::error::{Error, Result};
-
-/// Where discarded messages stay while they can be restored.
-pub(crate) const REMOVED_QUEUE: &str = "SYSTEM.REMOVED.MESSAGES";
 
 /// A message, and what its queue knows about it.
 #[derive(Debug, Clone)]
@@ -64,7 +61,7 @@ pub(crate) struct QueuedPage {
 impl Client {
     /// A search that takes long returns a short page with a cursor.
     pub(crate) async fn list(&self, request: pb::ListMessagesRequest) -> Result<QueuedPage> {
-        let page = call(self.dlq().list_messages(request)).await?;
+        let page = self.call(request).await?;
         Ok(QueuedPage {
             messages: page.messages.into_iter().map(Queued::new).collect(),
             examined: page.examined,
@@ -111,20 +108,8 @@ impl Client {
         &self,
         request: pb::FindMessagesRequest,
     ) -> Result<(Vec<Queued>, bool)> {
-        let found = call(self.dlq().find_messages(request)).await?;
+        let found = self.call(request).await?;
         let messages = found.messages.into_iter().map(Queued::new).collect();
         Ok((messages, found.partial))
-    }
-
-    pub(crate) async fn state_counts(
-        &self,
-        qmgr: &str,
-        queue: &str,
-    ) -> Result<pb::CountMessagesResponse> {
-        let request = pb::CountMessagesRequest {
-            queue_manager: qmgr.to_owned(),
-            queue: queue.to_owned(),
-        };
-        call(self.dlq().count_messages(request)).await
     }
 }

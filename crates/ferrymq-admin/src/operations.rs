@@ -9,17 +9,17 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use ferrymq_authority::Permission;
+use ferrymq_operations::{
+    Members, MoveProgress, Operations as _, REMOVED_QUEUE, Reach, Responses, Transport as _,
+};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::admin_v1::move_messages_request::To;
 use futures::future::join_all;
-use futures::stream::BoxStream;
-use futures::{StreamExt as _, TryStreamExt as _};
 use tokio::sync::{OnceCell, watch};
 use tokio_util::sync::CancellationToken;
 
-use crate::client::{Client, call};
+use crate::client::Client;
 use crate::error::{Error, Result};
-use crate::listing::REMOVED_QUEUE;
 use crate::monitor::Monitor;
 use crate::node::Principal;
 use crate::runtime::{Tasks, lock, now_ms};
@@ -60,56 +60,6 @@ pub(crate) struct Progress {
     pub(crate) counts: pb::MoveMessagesResponse,
     /// Empty unless the operation covers a uniform cluster.
     pub(crate) members: Members,
-}
-
-/// The counts of each member that has had its turn.
-pub(crate) type Members = BTreeMap<String, pb::MoveMessagesResponse>;
-
-type Steps = BoxStream<'static, Result<Progress, tonic::Status>>;
-
-/// The queue managers on which an operation runs.
-#[derive(Debug)]
-pub(crate) enum Reach {
-    /// That of the request.
-    One,
-    /// Every member of its uniform cluster. After a preview, it ends where these counts ended.
-    Cluster(Members),
-}
-
-impl Reach {
-    pub(crate) const fn new(covers_cluster: bool) -> Self {
-        if covers_cluster {
-            Self::Cluster(Members::new())
-        } else {
-            Self::One
-        }
-    }
-
-    async fn start(self, client: Client, request: pb::MoveMessagesRequest) -> Result<Steps> {
-        let Self::Cluster(previewed) = self else {
-            let steps = call(client.dlq().move_messages(request)).await?;
-            return Ok(steps
-                .map_ok(|counts| Progress {
-                    counts,
-                    ..Progress::default()
-                })
-                .boxed());
-        };
-        let request = pb::MoveClusterMessagesRequest {
-            request: Some(request),
-            last_positions: previewed
-                .into_iter()
-                .map(|(member, it)| (member, it.last_position))
-                .collect(),
-        };
-        let steps = call(client.dlq().move_cluster_messages(request)).await?;
-        let steps = steps.map_ok(|step| Progress {
-            state: State::Running,
-            counts: step.total.unwrap_or_default(),
-            members: step.members.into_iter().collect(),
-        });
-        Ok(steps.boxed())
-    }
 }
 
 #[derive(Debug)]
@@ -154,10 +104,9 @@ impl Operation {
             progress: watch::Sender::default(),
             cancel: CancellationToken::new(),
         });
-        let mut stream = Box::pin(reach.start(user.client(), request)).await?;
+        let mut stream = user.client().start_move(request, &reach).await?;
         // An unknown queue is reported in place of the first page.
-        let first = stream.try_next().await?.unwrap_or_default();
-        operation.progress.send_replace(first);
+        operation.advance(stream.next().await?.unwrap_or_default());
         operations.insert(Arc::clone(&operation));
         let (running, user, monitor) = (
             Arc::clone(&operation),
@@ -192,19 +141,31 @@ impl Operation {
         Ok(operation)
     }
 
-    async fn follow(&self, mut stream: Steps, user: &dyn Principal) -> State {
+    fn advance(&self, MoveProgress { counts, members }: MoveProgress) {
+        self.progress.send_replace(Progress {
+            state: State::Running,
+            counts,
+            members,
+        });
+    }
+
+    async fn follow(
+        &self,
+        mut stream: Responses<MoveProgress, Error>,
+        user: &dyn Principal,
+    ) -> State {
         while !self.progress.borrow().counts.done {
             if self.cancel.is_cancelled() || !user.is_current() {
                 return State::Cancelled;
             }
-            match stream.try_next().await {
-                Ok(Some(step)) => self.progress.send_modify(|progress| *progress = step),
+            match stream.next().await {
+                Ok(Some(step)) => self.advance(step),
                 Ok(None) => {
                     return State::Failed(Error::unavailable(
                         "the queue manager ended the operation early",
                     ));
                 }
-                Err(status) => return State::Failed(status.into()),
+                Err(error) => return State::Failed(error),
             }
         }
         State::Done
@@ -244,8 +205,7 @@ impl Operation {
                 ..self.request.filter.clone().unwrap_or_default()
             }),
         };
-        let mut dlq = client.dlq();
-        Ok(Box::pin(dlq.count_causes(request)).await?.into_inner())
+        client.without_time_limit().call(request).await
     }
 
     async fn causes_on_members(&self, client: Client) -> Result<pb::CountCausesResponse> {

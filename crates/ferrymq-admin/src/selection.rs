@@ -1,7 +1,7 @@
 //! The filter by which a request selects messages.
 
 use bytes::Bytes;
-use ferrymq_message::{TraceId, origin_selector, parse_full_id};
+use ferrymq_operations::{TraceId, combined_selector, origin_selector, parse_full_id};
 use ferrymq_proto::admin_v1 as pb;
 use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
@@ -48,14 +48,8 @@ impl Filter {
             .transpose();
         let subscriber = self.origin.as_deref().and_then(origin_selector);
         let origin_queue = self.origin.filter(|_| subscriber.is_none());
-        let selector = match (self.selector, subscriber) {
-            (Some(given), Some(own)) => Some(format!("({given}) AND {own}")),
-            (given, own) => given.or(own),
-        };
-        let selector = match self.trace_id {
-            Some(id) => Some(id.parse::<TraceId>()?.selector(selector.as_deref())),
-            None => selector,
-        };
+        let trace = self.trace_id.map(|id| id.parse::<TraceId>()).transpose()?;
+        let selector = combined_selector(self.selector, subscriber, trace.as_ref());
         Ok(pb::MoveFilter {
             message_id: optional_id(self.message_id.as_deref())?,
             correlation_id: optional_id(self.correl_id.as_deref())?,

@@ -10,23 +10,14 @@ use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Channel as GrpcChannel;
 use tonic::{Code, Request, Response, Status};
 
-use ferrymq_proto::admin_v1::admin_client::AdminClient;
-use ferrymq_proto::admin_v1::cluster_client::ClusterClient;
-use ferrymq_proto::admin_v1::diagnostics_client::DiagnosticsClient;
-use ferrymq_proto::admin_v1::dlq_client::DlqClient;
-use ferrymq_proto::admin_v1::monitor_client::MonitorClient;
-use ferrymq_proto::admin_v1::placement_client::PlacementClient;
 use ferrymq_proto::admin_v1::plans_client::PlansClient;
-use ferrymq_proto::admin_v1::replication_client::ReplicationClient;
-use ferrymq_proto::admin_v1::upgrades_client::UpgradesClient;
-use ferrymq_proto::admin_v1::xa_client::XaClient;
 use ferrymq_proto::v1::messaging_client::MessagingClient;
 use ferrymq_tls::{ClientFiles, ClientTls, ServerRule};
 use ferrymq_transport::{ConnectError, Connection, connect};
 use ferrymq_types::{ChannelName, MESSAGE_LENGTH_MAX};
 
 use crate::error::is_unknown_call;
-use crate::{Admin, ClientError, Cluster, ConnectionError, Credentials, Dlq, ServerUrl};
+use crate::{Admin, ClientError, ConnectionError, Credentials, ServerUrl};
 
 /// Bytes of a gRPC message beside the data of the message that it carries: descriptor, headers, framing.
 const ENVELOPE_LENGTH_MAX: usize = 64 * 1024;
@@ -131,7 +122,7 @@ impl Deadline {
 
 /// What every request carries as metadata.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Introduction {
+pub struct Introduction {
     channel: Option<AsciiMetadataValue>,
     application: Option<AsciiMetadataValue>,
     queue_manager: Option<AsciiMetadataValue>,
@@ -188,7 +179,7 @@ impl Interceptor for Introduction {
     }
 }
 
-type Service = InterceptedService<GrpcChannel, Introduction>;
+pub(crate) type Service = InterceptedService<GrpcChannel, Introduction>;
 
 /// Calls a method of one of a client's services within its deadline, and waits for the answer. With `or_default`, the answer of a
 /// node that is too old for the method is empty.
@@ -307,18 +298,6 @@ impl Client {
         Admin { client: self }
     }
 
-    /// Who is part of the cluster, over this connection.
-    #[must_use]
-    pub fn cluster(&self) -> Cluster<'_> {
-        Cluster { client: self }
-    }
-
-    /// What is for dead messages, over this connection.
-    #[must_use]
-    pub fn dlq(&self) -> Dlq<'_> {
-        Dlq { client: self }
-    }
-
     /// This client with a new limit for how long its calls may take together, counted from now; `None` is no limit.
     #[must_use]
     pub fn with_timeout(mut self, timeout: Option<Duration>) -> Self {
@@ -334,44 +313,8 @@ impl Client {
         MessagingClient::new(self.service()).max_decoding_message_size(RECEIVE_MAX)
     }
 
-    pub(crate) fn administration(&self) -> AdminClient<Service> {
-        AdminClient::new(self.service()).max_decoding_message_size(RECEIVE_MAX)
-    }
-
-    pub(crate) fn membership(&self) -> ClusterClient<Service> {
-        ClusterClient::new(self.service())
-    }
-
-    pub(crate) fn diagnostics(&self) -> DiagnosticsClient<Service> {
-        DiagnosticsClient::new(self.service())
-    }
-
     pub(crate) fn plans(&self) -> PlansClient<Service> {
         PlansClient::new(self.service()).max_decoding_message_size(RECEIVE_MAX)
-    }
-
-    pub(crate) fn upgrades(&self) -> UpgradesClient<Service> {
-        UpgradesClient::new(self.service())
-    }
-
-    pub(crate) fn xa(&self) -> XaClient<Service> {
-        XaClient::new(self.service()).max_decoding_message_size(RECEIVE_MAX)
-    }
-
-    pub(crate) fn dead_letters(&self) -> DlqClient<Service> {
-        DlqClient::new(self.service()).max_decoding_message_size(RECEIVE_MAX)
-    }
-
-    pub(crate) fn replicas(&self) -> ReplicationClient<Service> {
-        ReplicationClient::new(self.service())
-    }
-
-    pub(crate) fn monitor(&self) -> MonitorClient<Service> {
-        MonitorClient::new(self.service())
-    }
-
-    pub(crate) fn placements(&self) -> PlacementClient<Service> {
-        PlacementClient::new(self.service())
     }
 
     pub(crate) fn deadline(&self) -> Option<Deadline> {

@@ -1,4 +1,4 @@
-//! The client of a FerryMQ queue manager over gRPC: connect, put, get, browse, units of work, administration.
+//! The client of a FerryMQ queue manager over gRPC: connect, put, get, browse, units of work.
 //!
 //! Applications use [`Connection`]. It finds its queue manager through a URL or a [CCDT](ccdt), reconnects, and settles puts and
 //! commits whose answers were lost.
@@ -14,30 +14,23 @@
 //!
 //! [`Put`] and [`Get`] describe the calls. [`Transaction`], [`MessageConsumer`] and [`RequestHandle`] have further examples.
 //!
-//! The layer below maps directly to the gRPC API and never reconnects: [`Client`] has the single calls, [`Session`] pipelined
-//! calls and units of work, and [`Admin`] administration. Every error has an IBM MQ reason code.
+//! The layer below maps directly to the gRPC API and never reconnects: [`Client`] has the single calls, and [`Session`] pipelined
+//! calls and units of work. Every error has an IBM MQ reason code.
 
 pub mod ccdt;
 
 mod address;
 mod admin;
-mod auth;
-mod cluster;
 mod connect;
 mod connection;
 mod connector;
 mod credentials;
-mod dlq;
 mod error;
 mod messaging;
-mod placement;
 mod plans;
 mod platform;
-mod replication;
 mod session;
 mod stream;
-mod upgrade;
-mod xa;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -48,10 +41,8 @@ pub use ferrymq_proto::v1 as wire;
 pub use ferrymq_proto::admin_v1 as admin_wire;
 
 pub use address::{ServerUrl, ServerUrlError};
-pub use admin::{Admin, COMMANDS_TOGETHER_MAX};
-pub use auth::Auth;
+pub use admin::Admin;
 pub use ccdt::{CcdtSource, QueueManagerSelector};
-pub use cluster::Cluster;
 pub use connect::{Client, ConnectOptions};
 pub use connection::{
     Connection, Get, InDoubt, MessageConsumer, Outcome, Put, QueueHandle, Receipt, RequestHandle,
@@ -62,22 +53,18 @@ pub use connector::{
     Route,
 };
 pub use credentials::Credentials;
-pub use dlq::{ClusterMove, Dlq};
 pub use error::ClientError;
 pub use ferrymq_proto::status::CallError;
 pub use ferrymq_proto::{properties_from_wire, properties_to_wire};
 pub use ferrymq_tls::{ClientFiles, KeyPassword, RevocationPolicy, ServerRule};
 pub use ferrymq_transport::{ConnectError, Target};
 pub use ferrymq_types::ReasonCode;
-pub use placement::Placement;
 pub use plans::PlanReport;
-pub use replication::Replication;
 pub use session::{
     Answer, ConsumeMode, Consumer, Delivered, GotMessage, Queue, Reply, ReplyQueue, Requester,
     Session, Subscription, reply_to,
 };
 pub use stream::Responses;
-pub use xa::BranchAction;
 
 /// Locks a mutex whose value stays valid if a holder panics.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -19,7 +19,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use clap::{ArgAction, Args, Parser, Subcommand, ValueEnum};
 use ferrymq_client::QueueManagerSelector;
-use ferrymq_message::{parse_assignment, parse_id, parse_wanted_id};
+use ferrymq_operations::{parse_assignment, parse_id, parse_wanted_id};
 use ferrymq_types::{ChannelName, Property, QueueManagerName, QueueName};
 
 use crate::parse;

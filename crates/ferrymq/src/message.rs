@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use ferrymq_client::wire;
-use ferrymq_message::{Message, hex_dump, id_text, is_shown};
+use ferrymq_operations::{Facts, Message, hex_dump, id_text, is_shown};
 use ferrymq_types::{AccountingToken, ReasonCode, Timestamp};
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -120,9 +120,8 @@ pub(crate) struct DeadLetter {
     pub(crate) mqrc: u32,
     pub(crate) origin_queue: String,
     pub(crate) origin_qmgr: String,
-    pub(crate) origin_topic: Option<String>,
-    pub(crate) origin_subscription: Option<String>,
-    pub(crate) original_expiry: Option<String>,
+    #[serde(flatten)]
+    pub(crate) facts: Facts,
     /// Of the body, behind any dead-letter header.
     format: String,
     ccsid: u32,
@@ -157,9 +156,7 @@ impl DeadLetter {
             mqrc: death.reason,
             origin_queue: death.queue.clone(),
             origin_qmgr: death.queue_manager.clone(),
-            origin_topic: message.origin_topic.clone(),
-            origin_subscription: message.origin_subscription.clone(),
-            original_expiry: message.original_expiry.map(|at| at.to_string()),
+            facts: message.facts.clone(),
             format: message.format().to_owned(),
             ccsid: message.representation().coded_character_set_id,
             channel: death.by.strip_prefix("channel ").and_then(recorded),

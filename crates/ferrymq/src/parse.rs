@@ -4,7 +4,7 @@ use core::fmt;
 use core::str::FromStr;
 use std::time::Duration;
 
-use ferrymq_message::{InvalidValue, origin_selector, parse_id};
+use ferrymq_operations::{InvalidValue, origin_selector, parse_id};
 use ferrymq_qmgr::config::{ByteSize, Interval};
 use ferrymq_types::{MessageId, NameError, QueueManagerName, QueueName, ReasonCode, Timestamp};
 use time::OffsetDateTime;

@@ -31,6 +31,7 @@ use std::time::Duration;
 
 use ferrymq_client::admin_wire::DumpResponse;
 use ferrymq_client::{Client, ClientError};
+use ferrymq_operations::Operations as _;
 use ferrymq_types::DeadLetterHeader;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};

@@ -1,6 +1,7 @@
 //! Connections and MQSC commands to running nodes, and waits for their state.
 
 use ferrymq_client::{Client, Session};
+use ferrymq_operations::Operations as _;
 
 use super::{APPLICATION_CHANNEL, Nodes};
 use crate::wait::{eventually, require, until};

@@ -1,6 +1,7 @@
 //! Authority records under real TLS: what two applications, a channel and somebody who runs commands may do.
 
 use ferrymq_client::{Client, ClientError, wire};
+use ferrymq_operations::Operations as _;
 use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes};
 use ferrymq_tests::command_line::assert_has;
 use ferrymq_tests::traffic::{

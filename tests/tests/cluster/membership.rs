@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use ferrymq_client::{Client, ConnectOptions};
+use ferrymq_operations::Operations as _;
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::{check, json};
 use ferrymq_tests::wait::{eventually, require, until};

@@ -1,6 +1,7 @@
 //! Three nodes with one set of definitions.
 
 use ferrymq_client::{Client, wire};
+use ferrymq_operations::Operations as _;
 use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes};
 use ferrymq_tests::traffic::{get_within, message_of};
 use ferrymq_tests::wait::eventually;

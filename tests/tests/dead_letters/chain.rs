@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use ferrymq_client::admin_wire::{ListAccountRequest, MoveExpiry, MoveFilter, MoveMessagesRequest};
 use ferrymq_client::{Client, Session, wire};
+use ferrymq_operations::Operations as _;
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::text;
 use ferrymq_tests::traffic::{
@@ -369,7 +370,7 @@ async fn discarded_at(nodes: &Nodes, number: usize) -> BTreeSet<u32> {
     let client = nodes.admin_client(number).await;
     eventually(async || {
         let admin = client.admin();
-        let account = admin.account(ListAccountRequest::default());
+        let account = admin.stream(ListAccountRequest::default());
         let mut entries = account.await.expect("account");
         let mut reasons = BTreeSet::new();
         while let Some(entry) = entries.next().await.expect("an entry") {

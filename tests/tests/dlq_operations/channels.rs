@@ -2,6 +2,7 @@
 
 use ferrymq_client::admin_wire::PlanJobRequest;
 use ferrymq_client::wire;
+use ferrymq_operations::Operations as _;
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::{assert_has, check, json};
 use ferrymq_tests::traffic::put_to;
@@ -41,7 +42,7 @@ async fn a_transfer_is_not_consumption_and_the_receiver_logs_its_dead_letter() {
     };
     assert_eq!(
         admin
-            .dlq()
+            .admin()
             .plan_job(plan)
             .await
             .expect_err("refused")

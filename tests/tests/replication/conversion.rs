@@ -1,6 +1,7 @@
 //! Planned changes: from one copy to three, handovers, and moving a replica to another node.
 
 use ferrymq_client::wire;
+use ferrymq_operations::Operations as _;
 use ferrymq_tests::cluster::Nodes;
 use ferrymq_tests::command_line::assert_has;
 use ferrymq_tests::traffic::{get_from, put_to};

@@ -3,6 +3,8 @@
 use std::fs;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use ferrymq_client::admin_wire::RecoverFromCopyRequest;
+use ferrymq_operations::Transport as _;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::admin_v1::replication_server::{Replication, ReplicationServer};
 use ferrymq_tests::command_line::{Home, assert_has, check, json, text};
@@ -109,11 +111,12 @@ async fn regression_a_recovery_discards_a_later_copy_only_when_told_to() {
         .unwrap_err();
     assert!(refusal.contains("node n3 has a later copy"), "{refusal}");
     let client = group.nodes.admin_client(2).await;
-    let refusal = client
-        .replication()
-        .recover_from_copy("QM1", "n2", false)
-        .await
-        .unwrap_err();
+    let request = RecoverFromCopyRequest {
+        queue_manager: "QM1".into(),
+        node: "n2".into(),
+        discard_later_data: false,
+    };
+    let refusal = client.admin().call(request).await.unwrap_err();
     assert_has(&refusal.to_string(), "node n3 has a later copy");
 
     let recovered = json(&group.run(1, "replica recover QM1 --from n3 --yes -ojson"));

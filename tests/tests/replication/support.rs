@@ -7,6 +7,7 @@ use std::ops::Range;
 use std::process::Output;
 
 use ferrymq_client::{Client, ClientError, wire};
+use ferrymq_operations::Operations as _;
 use ferrymq_proto::admin_v1::ReplicaSet;
 use ferrymq_tests::cluster::{APPLICATION_CHANNEL, Nodes};
 use ferrymq_tests::command_line::{check, json, text};
@@ -327,7 +328,7 @@ impl Group {
 
     async fn replica_set(&self, on: usize) -> Result<Option<ReplicaSet>, ClientError> {
         let client = Client::connect(&self.nodes.administrator(on)).await?;
-        Ok(client.replication().list("QM1").await?.pop())
+        Ok(client.admin().replica_sets("QM1").await?.pop())
     }
 
     /// Waits until every node says that exactly the replicas of `REPLICAS` vote and are in sync.

@@ -94,16 +94,6 @@ const CRATES: &[(&str, Layer, May)] = &[
     ("ferrymq-amqp", Layer::Core, May::Use(&["ferrymq-types"])),
     ("ferrymq-proto", Layer::Edges, May::Use(&["ferrymq-types"])),
     (
-        "ferrymq-message",
-        Layer::Edges,
-        May::Use(&[
-            "ferrymq-types",
-            "ferrymq-amqp",
-            "ferrymq-conversion",
-            "ferrymq-proto",
-        ]),
-    ),
-    (
         "ferrymq-store",
         Layer::Edges,
         May::Use(&["ferrymq-types", "ferrymq-proto"]),
@@ -186,6 +176,17 @@ const CRATES: &[(&str, Layer, May)] = &[
         ]),
     ),
     (
+        "ferrymq-operations",
+        Layer::Runtime,
+        May::Use(&[
+            "ferrymq-types",
+            "ferrymq-amqp",
+            "ferrymq-conversion",
+            "ferrymq-proto",
+            "ferrymq-client",
+        ]),
+    ),
+    (
         "ferrymq-admin",
         Layer::Runtime,
         May::Use(&[
@@ -195,7 +196,7 @@ const CRATES: &[(&str, Layer, May)] = &[
             "ferrymq-mqsc",
             "ferrymq-authority",
             "ferrymq-proto",
-            "ferrymq-message",
+            "ferrymq-operations",
             "ferrymq-transport",
         ]),
     ),

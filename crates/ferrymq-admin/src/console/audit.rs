@@ -1,12 +1,12 @@
 //! The audit log of a node.
 
 use axum::response::Redirect;
+use ferrymq_operations::Transport as _;
 use ferrymq_proto::admin_v1 as pb;
 
 use super::ui::{self, Html, Table, Tone, cells, format};
 use super::visit::ROWS;
 use super::{Page, Visit, security};
-use crate::client::call;
 use crate::error::{Error, Result};
 
 pub(super) async fn list(visit: Visit) -> Result<Page> {
@@ -19,7 +19,7 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
         contains: visit.params.text("contains").to_owned(),
         ..Default::default()
     };
-    let log = call(visit.client().auth().list_audit(request)).await?;
+    let log = visit.client().call(request).await?;
     let rows = log.entries.iter().map(|entry| {
         cells![
             ui::time(entry.time_ms),
@@ -71,7 +71,7 @@ pub(super) async fn verify(visit: Visit) -> Result<Redirect> {
     let request = pb::VerifyAuditRequest {
         queue_manager: visit.qmgr().to_owned(),
     };
-    let report = call(visit.client().auth().verify_audit(request)).await?;
+    let report = visit.client().call(request).await?;
     if !report.problem.is_empty() {
         return Err(Error::conflict(format!(
             "the audit log of {} is damaged: {}",

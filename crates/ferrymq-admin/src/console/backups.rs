@@ -4,13 +4,13 @@ use std::path::Path;
 
 use axum::response::Redirect;
 use ferrymq_authority::Permission;
+use ferrymq_operations::{Operations as _, Transport as _};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::Timestamp;
 
 use super::params::url;
 use super::ui::{self, Field, Html, Table, Tone, cells, format};
 use super::{Page, Visit, system};
-use crate::client::call;
 use crate::error::{Error, Result};
 use crate::runtime::now_ms;
 
@@ -45,7 +45,7 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
         let request = pb::ListBackupsRequest {
             directory: directory.to_owned(),
         };
-        body += match call(visit.client().admin().list_backups(request)).await {
+        body += match visit.client().call(request).await {
             Ok(listed) => table(&visit, listed.backups)? + form(&visit, &node, directory),
             Err(error) => ui::error_notice(&error),
         };
@@ -132,12 +132,8 @@ pub(super) async fn create(visit: Visit) -> Result<Redirect> {
         ));
     }
     let path = Path::new(directory).join(name).display().to_string();
-    let request = pb::CreateBackupRequest {
-        directory: path.clone(),
-    };
-    // Without the usual time limit of a call: a large backup takes minutes.
-    let mut admin = visit.client().admin();
-    let backup = Box::pin(admin.create_backup(request)).await?.into_inner();
+    let client = visit.client().without_time_limit();
+    let backup = client.create_backup(&path).await?;
     let notice = format!(
         "Created the backup {path} ({}).",
         format::bytes(backup.bytes)

@@ -1,6 +1,6 @@
 //! A message body as text, JSON, XML or hexadecimal.
 
-use ferrymq_message::Message;
+use ferrymq_operations::Message;
 
 use super::Visit;
 use super::ui::{self, Html, Tab, format};
@@ -128,7 +128,7 @@ fn indent_xml(xml: &str) -> String {
 }
 
 fn hex_dump(bytes: &[u8]) -> String {
-    let lines = ferrymq_message::hex_dump(bytes)
+    let lines = ferrymq_operations::hex_dump(bytes)
         .map(|(offset, digits, text)| format!("{offset:04x}  {digits:39}  {text}"));
     lines.collect::<Vec<_>>().join("\n")
 }

@@ -4,13 +4,13 @@ use std::cmp::Reverse;
 
 use axum::response::Redirect;
 use ferrymq_mqsc::Command;
+use ferrymq_operations::Transport as _;
 use ferrymq_proto::admin_v1 as pb;
 use futures::future::join_all;
 
 use super::params::queue_url;
 use super::ui::{self, Html, Table, Tone, cells, format, labelled};
 use super::{Page, Visit};
-use crate::client::call;
 use crate::error::Result;
 
 const SCAN_MS: u32 = 80;
@@ -57,7 +57,7 @@ async fn ask(
         seen: visit.params.number("version")?,
         scan_ms,
     };
-    call(visit.client().dlq().preview_definition(request)).await
+    visit.client().call(request).await
 }
 
 /// Checks a command without counting.

@@ -2,6 +2,7 @@
 
 use axum::response::Redirect;
 use ferrymq_authority::Permission;
+use ferrymq_operations::Operations as _;
 
 use super::ui::{self, Html, Table, Tone, cells, labelled};
 use super::{Page, Visit, replicas};
@@ -24,7 +25,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
         ("Raft term", cluster.term),
         ("Committed log index", cluster.committed_index),
     ]);
-    let releases = visit.client().releases().await?.releases;
+    let releases = visit.client().releases().await?;
     let rows = cluster.members.iter().map(|member| {
         let tone = match member.role.as_str() {
             "leader" => Tone::Info,
@@ -65,7 +66,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
     .prose(&["Role"])
     .numeric(&["Entries behind"])
     .controls("Actions");
-    let sets = visit.client().replica_sets().await?;
+    let sets = visit.client().replica_sets("").await?;
     let replicas = replicas::card(&visit, &sets);
     let note = ui::note(
         "Definitions and users are replicated to every node. Messages are stored by the replicas of their queue manager, or by its one node if it has no REPLICAS.",
@@ -79,10 +80,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
 
 pub(super) async fn transfer(visit: Visit) -> Result<Redirect> {
     let member = visit.params.required("member")?;
-    visit
-        .client()
-        .transfer_leadership(member.to_owned())
-        .await?;
+    visit.client().transfer_leadership(member).await?;
     visit
         .done(
             format!("Leadership was transferred to {member}."),

@@ -2,7 +2,7 @@
 
 use axum::response::Redirect;
 use ferrymq_authority::Permission;
-use ferrymq_message::parse_assignment;
+use ferrymq_operations::parse_assignment;
 use ferrymq_proto::{properties_to_wire, v1};
 use ferrymq_types::{ATTRIBUTE_MAX, MessageDescriptor, PRIORITY_MAX, Properties};
 

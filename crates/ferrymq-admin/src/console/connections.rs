@@ -1,10 +1,10 @@
 //! The details of client connections that `DISPLAY CONN` lacks, as table cells.
 
+use ferrymq_operations::Transport as _;
 use ferrymq_proto::admin_v1 as pb;
 
 use super::Visit;
 use super::ui::{self, Html, Tone, format};
-use crate::client::call;
 use crate::error::Result;
 
 /// An error if the queue manager did not report them.
@@ -16,7 +16,7 @@ impl Details {
         let request = pb::ListConnectionsRequest {
             queue_manager: visit.qmgr().to_owned(),
         };
-        let listed = call(visit.client().monitor().list_connections(request)).await;
+        let listed = visit.client().call(request).await;
         Self(listed.map(|listed| listed.connections))
     }
 

@@ -1,7 +1,7 @@
 //! Correlation ids, which applications often fill with text.
 
 use bytes::Bytes;
-use ferrymq_message::{Message, parse_full_id};
+use ferrymq_operations::{Message, parse_full_id};
 use ferrymq_types::CorrelationId;
 
 use super::ui::{self, Html};

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use ferrymq_deadletter::cause_label;
-use ferrymq_message::origin_text;
+use ferrymq_operations::{REMOVED_QUEUE, origin_text};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::ReasonCode;
 
@@ -12,7 +12,6 @@ use super::params::{Params, queue_url};
 use super::ui::{self, Form, Html, Table, Tone, cells, chart, format};
 use super::{Page, Visit, coverage, operations, overview, queue};
 use crate::error::Result;
-use crate::listing::REMOVED_QUEUE;
 use crate::monitor::{Metric, Snapshot};
 
 /// A failure within the last minute suggests that its cause is not fixed yet.

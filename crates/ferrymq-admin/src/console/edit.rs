@@ -3,7 +3,9 @@
 use axum::response::Redirect;
 use bytes::Bytes;
 use ferrymq_authority::Permission;
-use ferrymq_message::{Message, is_shown, parse_property, property_text};
+use ferrymq_operations::{
+    Message, Operations as _, Transport as _, is_shown, parse_property, property_text,
+};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::DeadLetterHeader;
 use similar::{ChangeTag, TextDiff};
@@ -11,7 +13,6 @@ use similar::{ChangeTag, TextDiff};
 use super::params::{Params, queue_url};
 use super::ui::{self, Field, Html, Tone, format};
 use super::{Page, Visit, message};
-use crate::client::call;
 use crate::error::{Error, Result};
 use crate::operations::UNDO_SECONDS;
 
@@ -114,7 +115,7 @@ pub(super) async fn review(visit: Visit) -> Result<Page> {
 pub(super) async fn resubmit(visit: Visit) -> Result<Redirect> {
     let request = request(&visit, &original(&visit).await?)?;
     let next = queue_url("queues/messages", visit.qmgr(), &request.queue);
-    call(visit.client().dlq().edit_message(request)).await?;
+    visit.client().call(request).await?;
     visit.done("The edited message was sent. The original stays among the discarded messages for 24 hours.".to_owned(), &next).await
 }
 
@@ -229,13 +230,7 @@ async fn changes(visit: &Visit, message: &Message) -> Result<Html> {
         "The original body is valid JSON, but the edited body is not.",
     )
     .only_if(is_json(&message.body) && !is_json(&edit.data));
-    let preview = pb::PreviewEditRequest {
-        queue_manager: visit.qmgr().to_owned(),
-        edit: Some(edit),
-    };
-    let target = call(visit.client().dlq().preview_edit(preview))
-        .await?
-        .target;
+    let target = visit.client().preview_edit(edit).await?.target;
     let values = visit.params.without(&["qmgr", "action"]);
     let form = |page| visit.form(page, visit.qmgr()).hidden(values.pairs());
     let send = form("queues/resubmit").primary(&format!("Send edited message to {target}"), "");

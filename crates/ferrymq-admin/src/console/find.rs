@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use ferrymq_authority::Permission;
-use ferrymq_message::{TraceId, parse_full_id};
+use ferrymq_operations::{Operations as _, REMOVED_QUEUE, TraceId, parse_full_id};
 use ferrymq_proto::admin_v1 as pb;
 use futures::future::{join_all, try_join};
 
@@ -14,7 +14,7 @@ use super::ui::{self, Html, Table, Tone, cells, format};
 use super::visit::ROWS;
 use super::{Page, Visit, correlation, dead_letters, messages, states};
 use crate::error::{Error, Result};
-use crate::listing::{Queued, REMOVED_QUEUE};
+use crate::listing::Queued;
 
 const PAGE: &str = "queues/find";
 /// A queue manager that takes longer is reported as not searched.

@@ -4,11 +4,13 @@ use std::cmp::Reverse;
 
 use axum::response::Redirect;
 use ferrymq_authority::Permission;
+use ferrymq_operations::Operations as _;
 use ferrymq_proto::admin_v1 as pb;
 
 use super::params::url;
 use super::ui::{self, Form, Html, Table, Tone, cells, labelled};
 use super::{Page, Visit, dead_letters, operations};
+use crate::client::job_control;
 use crate::error::Result;
 
 pub(super) fn address(qmgr: &str, id: u32) -> String {
@@ -207,7 +209,7 @@ pub(super) async fn control(visit: Visit) -> Result<Redirect> {
         .control_job(
             visit.qmgr(),
             visit.params.required_number("id")?,
-            visit.params.text("action"),
+            job_control(visit.params.text("action"))?,
         )
         .await?;
     visit.app.monitor.resample(visit.qmgr()).await;

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use axum::body::Body;
 use axum::response::Response;
 use ferrymq_deadletter::cause_label;
-use ferrymq_message::log_texts;
+use ferrymq_operations::log_texts;
 use ferrymq_proto::admin_v1 as pb;
 use futures::StreamExt as _;
 use futures::future::join_all;

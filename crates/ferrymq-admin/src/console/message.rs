@@ -1,7 +1,7 @@
 //! One message: its failure, body, properties and descriptor.
 
 use axum::response::Response;
-use ferrymq_message::{Message, property_text, queue_text};
+use ferrymq_operations::{FactValue, Message, property_text, queue_text};
 use ferrymq_proto::{admin_v1 as pb, v1};
 
 use super::operations::Offer;
@@ -211,7 +211,7 @@ fn history(visit: &Visit, message: &Message, record: &v1::FailureRecord) -> Html
 fn descriptor(message: &Message) -> Html {
     let descriptor = &message.descriptor;
     let is_grouped = descriptor.group_id.iter().any(|byte| *byte != 0);
-    ui::facts(labelled![
+    let mut facts = labelled![
         ("Message id", ui::mono(&message.id())),
         ("JMS message id", message.jms_id().as_deref().map(ui::mono)),
         ("Correlation id", correlation::show(message)),
@@ -246,12 +246,15 @@ fn descriptor(message: &Message) -> Html {
             },
             message.expiry_ms().map(format::duration)
         ),
-        (
-            "Original expiry",
-            message.original_expiry.map(|at| ui::time(at.as_millis()))
-        ),
+    ];
+    facts.extend(message.facts.labelled().map(|(label, value)| match value {
+        FactValue::Text(text) => (label, Html::from(text)),
+        FactValue::Time(time) => (label, ui::time(time.as_millis())),
+    }));
+    facts.extend(labelled![
         ("Backout count", descriptor.backout_count),
         ("Reply queue", &descriptor.reply_to_queue),
         ("Reply queue manager", &descriptor.reply_to_queue_manager),
-    ])
+    ]);
+    ui::facts(facts)
 }

@@ -1,7 +1,7 @@
 //! Browsing and filtering the messages of a queue.
 
 use axum::response::{IntoResponse, Redirect, Response};
-use ferrymq_message::Message;
+use ferrymq_operations::Message;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::Subscriber;
 

@@ -1,6 +1,7 @@
 //! The MQSC box.
 
 use ferrymq_mqsc::{ScriptReader, without_secrets};
+use ferrymq_operations::Operations as _;
 
 use super::ui::{self, Field, Html, Tone};
 use super::{Page, Visit};
@@ -26,7 +27,7 @@ pub(super) async fn run(visit: Visit) -> Page {
     let mut output = Html::default();
     for command in commands {
         let title = ui::format::shorten(&without_secrets(&command).0, 110);
-        let mut report = match visit.client().mqsc(visit.qmgr(), command, None).await {
+        let mut report = match visit.client().run_mqsc(visit.qmgr(), &command).await {
             Ok(report) => report,
             Err(error) => {
                 output +=

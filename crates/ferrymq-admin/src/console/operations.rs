@@ -2,6 +2,7 @@
 
 use axum::response::Redirect;
 use ferrymq_authority::Permission;
+use ferrymq_operations::{MoveProgress, REMOVED_QUEUE, Reach, skips_replaced_originals};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::admin_v1::move_messages_request::To;
 
@@ -9,10 +10,7 @@ use super::params::{Params, queue_url, url};
 use super::ui::{self, Field, Form, Html, Tone, format, labelled};
 use super::{Page, Visit, causes, dead_letters, jobs, messages, uniform};
 use crate::error::{Error, Result};
-use crate::listing::REMOVED_QUEUE;
-use crate::operations::{
-    Operation, Progress, Reach, State, UNDO_SECONDS, job_request, undo_request,
-};
+use crate::operations::{Operation, Progress, State, UNDO_SECONDS, job_request, undo_request};
 
 const PREVIEW: &str = "dead-letters/preview";
 const OPERATION: &str = "dead-letters/operation";
@@ -222,14 +220,11 @@ async fn confirm(visit: &Visit, preview: &Operation) -> Result<String> {
         }
     }
     let canary = visit.params.numbers("canary")?;
-    let reach = if !preview.covers_cluster() {
-        request.filter.get_or_insert_default().last_position = Some(counts.last_position);
-        Reach::One
-    } else if canary.is_empty() {
-        Reach::Cluster(members)
-    } else {
+    if preview.covers_cluster() && !canary.is_empty() {
         return Err(Error::invalid("canary batches run on one member"));
-    };
+    }
+    let mut reach = Reach::new(preview.covers_cluster());
+    reach.limit_to(MoveProgress { counts, members }, &mut request);
     if !canary.is_empty() {
         let job = visit
             .client()
@@ -270,13 +265,8 @@ fn delivers_now(operation: &Operation) -> bool {
 
 /// The original of an edited message leaves the removed messages only if its message id is given. Once restored, it moves like any other.
 fn replaced_originals(request: &pb::MoveMessagesRequest, replaced: u64) -> Html {
-    let is_named = request
-        .filter
-        .as_ref()
-        .is_some_and(|filter| filter.message_id.is_some());
-    let is_removed = request.queue == REMOVED_QUEUE || matches!(request.to, Some(To::Back(_)));
     let originals = format::plural(replaced, "message");
-    let notice = if is_removed && !is_named {
+    let notice = if skips_replaced_originals(request) {
         ui::notice(
             Tone::Warn,
             format!(

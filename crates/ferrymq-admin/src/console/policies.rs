@@ -3,13 +3,13 @@
 use axum::response::Redirect;
 use ferrymq_mqsc::Command;
 use ferrymq_objects::redelivery_attributes;
+use ferrymq_operations::Transport as _;
 use ferrymq_proto::admin_v1 as pb;
 
 use super::params::url;
 use super::settings::Setting::{self, Choice, Heading, Text};
 use super::ui::{self, Html, chart, format};
 use super::{Page, Visit, change_preview, rules, settings};
-use crate::client::call;
 use crate::error::Result;
 use crate::mqsc::Object;
 
@@ -77,9 +77,7 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
     let request = pb::ListSchedulesRequest {
         queue_manager: visit.qmgr().to_owned(),
     };
-    let schedules = call(visit.client().monitor().list_schedules(request))
-        .await?
-        .schedules;
+    let schedules = visit.client().call(request).await?.schedules;
     let (shown, pager) = visit.paginate(&schedules)?;
     let cards = if shown.is_empty() {
         ui::card(

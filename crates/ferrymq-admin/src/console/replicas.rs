@@ -1,6 +1,7 @@
 //! The replicas of each replicated queue manager, on the cluster page.
 
 use axum::response::Redirect;
+use ferrymq_operations::Operations as _;
 use ferrymq_proto::admin_v1 as pb;
 
 use super::Visit;

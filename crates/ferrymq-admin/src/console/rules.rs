@@ -2,13 +2,13 @@
 
 use axum::response::Redirect;
 use ferrymq_mqsc::Command;
+use ferrymq_operations::Transport as _;
 use ferrymq_proto::admin_v1 as pb;
 
 use super::params::url;
 use super::settings::Setting::{self, Choice, Heading, Text};
 use super::ui::{self, Html, Table, Tone, cells, format};
 use super::{Page, Visit, change_preview, settings};
-use crate::client::call;
 use crate::error::Result;
 use crate::mqsc::Object;
 
@@ -88,9 +88,7 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
     let request = pb::ListRuleHitsRequest {
         queue_manager: visit.qmgr().to_owned(),
     };
-    let hits = call(visit.client().dlq().list_rule_hits(request))
-        .await
-        .ok();
+    let hits = visit.client().call(request).await.ok();
     let (shown, pager) = visit.paginate(&rules)?;
     let table = Table::new(
         "Rules",

@@ -3,13 +3,13 @@
 use axum::response::Redirect;
 use ferrymq_authority::Permission::{Administer, Display, ReadAudit, ReadSecurity};
 use ferrymq_authority::Role;
+use ferrymq_operations::Transport as _;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::ReasonCode;
 
 use super::params::url;
 use super::ui::{self, Field, Html, Table, Tone, cells};
 use super::{Page, Visit};
-use crate::client::call;
 use crate::error::{Error, Result};
 
 /// The parameter with which the removal of the last administrator's access is confirmed.
@@ -42,11 +42,7 @@ pub(super) fn section(visit: &Visit, body: Html) -> Page {
 }
 
 async fn all_users(visit: &Visit) -> Result<Vec<pb::User>> {
-    Ok(
-        call(visit.client().auth().list_users(pb::ListUsersRequest {}))
-            .await?
-            .users,
-    )
+    Ok(visit.client().call(pb::ListUsersRequest {}).await?.users)
 }
 
 /// A user, and whether it is the only enabled one with the role `administrator`.
@@ -184,21 +180,22 @@ pub(super) async fn edit_user(visit: Visit) -> Result<Page> {
 }
 
 pub(super) async fn save_user(visit: Visit) -> Result<Redirect> {
-    let (params, mut auth) = (&visit.params, visit.client().auth());
+    let (params, client) = (&visit.params, visit.client());
     let name = params.required("name")?.to_owned();
     let password = Some(params.raw("password").to_owned()).filter(|password| !password.is_empty());
     let roles = Role::ALL.iter().map(|role| role.as_str().to_owned());
     let roles: Vec<_> = roles.filter(|role| params.has(role)).collect();
     let groups: Vec<_> = params.list("groups").map(str::to_owned).collect();
     let done = match params.text("action") {
-        "add" => call(auth.add_user(pb::AddUserRequest {
-            name,
-            password,
-            roles,
-            groups,
-        }))
-        .await
-        .map(|_| "added"),
+        "add" => client
+            .call(pb::AddUserRequest {
+                name,
+                password,
+                roles,
+                groups,
+            })
+            .await
+            .map(|_| "added"),
         "update" => {
             let disabled = params.has("disabled");
             let is_administrator = !disabled && params.has(Role::Administrator.as_str());
@@ -213,12 +210,12 @@ pub(super) async fn save_user(visit: Visit) -> Result<Redirect> {
                 add_groups: difference(&groups, &user.groups),
                 remove_groups: difference(&user.groups, &groups),
             };
-            call(auth.update_user(request)).await.map(|_| "updated")
+            client.call(request).await.map(|_| "updated")
         }
         "remove" => {
             user_to_change(&visit, &name, false).await?;
             let request = pb::RemoveUserRequest { name };
-            call(auth.remove_user(request)).await.map(|_| "removed")
+            client.call(request).await.map(|_| "removed")
         }
         _ => Err(visit.unknown_action()),
     }?;
@@ -290,7 +287,7 @@ async fn decision(visit: &Visit) -> Result<Html> {
             .collect(),
         ..Default::default()
     };
-    let decision = call(visit.client().auth().explain_access(request)).await?;
+    let decision = visit.client().call(request).await?;
     let rows = decision.steps.iter().map(|step| {
         cells![
             &step.check,

@@ -1,5 +1,6 @@
 //! Why applications can or cannot get a message: its state in lists and on its page, and the counts of a queue.
 
+use ferrymq_operations::Operations as _;
 use ferrymq_proto::admin_v1 as pb;
 
 use super::params::url;
@@ -144,7 +145,7 @@ pub(super) fn replacement(queued: &Queued) -> Html {
 /// The messages of a queue by state, each count linked to its list.
 pub(super) async fn counts(visit: &Visit, queue: &str) -> Html {
     let qmgr = visit.qmgr();
-    let counts = match visit.client().state_counts(qmgr, queue).await {
+    let counts = match visit.client().count_messages(qmgr, queue).await {
         Ok(counts) => counts,
         Err(error) => {
             return ui::notice(

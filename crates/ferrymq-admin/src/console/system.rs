@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use axum::response::Response;
 use ferrymq_authority::Permission;
+use ferrymq_operations::{Operations as _, Transport as _};
 use ferrymq_proto::admin_v1 as pb;
 use futures::TryStreamExt as _;
 use futures::future::join_all;
@@ -11,7 +12,6 @@ use futures::future::join_all;
 use super::params::url;
 use super::ui::{self, Html, Table, Tone, cells, format};
 use super::{Page, Visit};
-use crate::client::call;
 use crate::download::download;
 use crate::error::{Error, Result};
 use crate::monitor::DISK_LOW_BYTES;
@@ -49,11 +49,11 @@ async fn describe<'a>(visit: &Visit, member: &'a pb::Member) -> Report<'a> {
     if member.role == "unreachable" {
         return (&member.name, silent());
     }
-    let mut monitor = visit.client().monitor();
+    let client = visit.client();
     let request = pb::DescribeNodeRequest {
         node: member.name.clone(),
     };
-    let report = tokio::time::timeout(NODE_WAIT, call(monitor.describe_node(request))).await;
+    let report = tokio::time::timeout(NODE_WAIT, client.call(request)).await;
     (&member.name, report.unwrap_or_else(|_| silent()))
 }
 
@@ -158,11 +158,7 @@ fn exports(visit: &Visit) -> Html {
 
 /// The script is complete before the download starts, so that a failure cannot leave half a file.
 pub(super) async fn export(visit: Visit) -> Result<Response> {
-    let request = pb::ExportDefinitionsRequest {
-        queue_manager: visit.qmgr().to_owned(),
-    };
-    let parts = call(visit.client().admin().export_definitions(request)).await?;
-    let lines: Vec<String> = parts.map_ok(|part| part.lines).try_concat().await?;
+    let (lines, _) = visit.client().export_definitions(visit.qmgr()).await?;
     let script = lines.join("\n") + "\n";
     let name = format!("{}.mqsc", visit.qmgr());
     Ok(download(&name, "text/plain; charset=utf-8", script.into()))

@@ -1,7 +1,7 @@
 //! A message on a transmission queue, as it will arrive at its destination.
 
 use bytes::Bytes;
-use ferrymq_message::Message;
+use ferrymq_operations::Message;
 use ferrymq_proto::{admin_v1 as pb, v1};
 use ferrymq_types::{MessageDescriptor, Timestamp, TransmissionHeader};
 
@@ -33,11 +33,7 @@ pub(super) fn unwrap(outer: &Message) -> (Message, Option<String>) {
         ..Default::default()
     });
     inner.death = outer.death.clone().or(inner.death);
-    inner.origin_topic.clone_from(&outer.origin_topic);
-    inner
-        .origin_subscription
-        .clone_from(&outer.origin_subscription);
-    inner.original_expiry = outer.original_expiry;
+    inner.facts = outer.facts.clone();
     let destination = match header.remote_queue_manager.as_str() {
         "" => header.remote_queue,
         qmgr => format!("{} at {qmgr}", header.remote_queue),

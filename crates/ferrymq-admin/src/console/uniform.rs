@@ -1,6 +1,7 @@
 //! A queue of a uniform cluster: its totals, its instances, its dead letters, and how far an action on it reaches.
 
 use ferrymq_authority::Permission;
+use ferrymq_operations::Members;
 use ferrymq_proto::admin_v1 as pb;
 use futures::future::join_all;
 
@@ -9,7 +10,7 @@ use super::ui::{self, Form, Html, Table, Tone, cells, format, labelled};
 use super::{Page, Visit, dead_letters, operations, queue, queues};
 use crate::error::{Error, Result};
 use crate::monitor::Rates;
-use crate::operations::{Members, Operation};
+use crate::operations::Operation;
 
 /// The instances of a queue on the members that answer.
 #[derive(Debug)]

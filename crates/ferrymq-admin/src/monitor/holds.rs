@@ -1,6 +1,7 @@
 //! The transmission queues whose messages no channel is sending, as their queue manager explains them.
 
 use ferrymq_mqsc::HoldCause;
+use ferrymq_operations::Operations as _;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::QueueName;
 
@@ -65,6 +66,6 @@ pub(super) async fn find(
         .map_while(|(a, b)| (a == b).then_some(a));
     let prefix: String = common.take(QueueName::LENGTH_MAX - 1).collect();
     let command = format!("DISPLAY QSTATUS('{prefix}*') WHERE(CURDEPTH GT 0) ALL");
-    let found = Object::all(client.mqsc(qmgr, command, None).await?);
+    let found = Object::all(client.run_mqsc(qmgr, &command).await?);
     Ok(found.iter().filter_map(Hold::of).collect())
 }

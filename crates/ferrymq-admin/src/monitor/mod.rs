@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use ferrymq_message::{origin_text, queue_text};
+use ferrymq_operations::{Operations as _, Transport as _, origin_text, queue_text};
 use ferrymq_proto::admin_v1 as pb;
 use futures::future::join_all;
 use tokio::time::{sleep, timeout};
@@ -219,12 +219,11 @@ impl Monitor {
         if member.role == "unreachable" {
             return None;
         }
-        let mut client = self.client.monitor();
         let request = pb::DescribeNodeRequest {
             node: member.name.clone(),
         };
-        let report = timeout(SAMPLE_TIMEOUT, Box::pin(client.describe_node(request))).await;
-        let free = report.ok()?.ok()?.get_ref().disk_free_bytes?;
+        let report = timeout(SAMPLE_TIMEOUT, self.client.call(request)).await;
+        let free = report.ok()?.ok()?.disk_free_bytes?;
         (free < DISK_LOW_BYTES).then_some((member.name, free))
     }
 
@@ -234,7 +233,7 @@ impl Monitor {
 
     async fn read_members(&self) {
         // The local node answers these, and fails only while it stops.
-        if let Ok(sets) = self.client.replica_sets().await {
+        if let Ok(sets) = self.client.replica_sets("").await {
             *lock(&self.replica_sets) = sets;
         }
         if let Ok(clusters) = self.client.uniform_clusters().await {

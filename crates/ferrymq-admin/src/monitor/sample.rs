@@ -6,12 +6,12 @@ use std::time::Instant;
 
 use ferrymq_deadletter::fits;
 use ferrymq_objects::SYSTEM_QUEUES_OF_APPLICATIONS;
+use ferrymq_operations::{Operations as _, REMOVED_QUEUE, Transport as _};
 use ferrymq_proto::admin_v1 as pb;
 
 use super::holds::{self, Hold};
-use crate::client::{Client, call};
+use crate::client::Client;
 use crate::error::Result;
-use crate::listing::REMOVED_QUEUE;
 use crate::mqsc::Object;
 use crate::runtime::now_ms;
 
@@ -60,7 +60,7 @@ impl Sample {
             let request = pb::ListChannelErrorsRequest {
                 queue_manager: qmgr.to_owned(),
             };
-            let listed = call(client.monitor().list_channel_errors(request)).await?;
+            let listed = client.call(request).await?;
             channel_errors = listed.errors;
         }
         let holds = holds::find(client, qmgr, &status).await?;
@@ -166,7 +166,7 @@ async fn subscriptions(
     }
     let command = "DISPLAY SUB(*) WHERE(DESTCLAS EQ MANAGED) DEST".to_owned();
     // Without an answer, the queue is shown under its own name.
-    let found = Object::all(client.mqsc(qmgr, command, None).await.unwrap_or_default());
+    let found = Object::all(client.run_mqsc(qmgr, &command).await.unwrap_or_default());
     found
         .iter()
         .map(|it| (it.get("DEST").to_owned(), it.get("SUB").to_owned()))

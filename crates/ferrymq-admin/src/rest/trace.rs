@@ -1,7 +1,7 @@
 //! Carries trace context between HTTP headers and message properties, unchanged.
 
 use axum::http::{HeaderMap, HeaderValue};
-use ferrymq_message::{Message, TRACE_PARENT, TRACE_STATE, TraceId};
+use ferrymq_operations::{Message, TRACE_PARENT, TRACE_STATE, TraceId};
 use ferrymq_proto::v1::{self, property::Value};
 
 /// Adds the request's context to a message that has none of its own. An invalid one is ignored, as the standard requires.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use clap::{Args, Subcommand, ValueEnum};
-use ferrymq_message::{TraceId, parse_assignment, parse_id};
+use ferrymq_operations::{TraceId, parse_assignment, parse_id};
 use ferrymq_types::{MessageId, ObjectName, Property, QueueName, ReasonCode};
 
 use crate::parse;

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use ferrymq_client::admin_wire::{DescribeLogResponse, ListAccountRequest, ListAccountResponse};
-use ferrymq_message::{id_text, log_texts};
+use ferrymq_client::admin_wire::{
+    DescribeLogRequest, DescribeLogResponse, ListAccountRequest, ListAccountResponse,
+};
+use ferrymq_operations::{Operations as _, Transport as _, id_text, log_texts};
 use ferrymq_types::{ReasonCode, Timestamp};
 use serde::Serialize;
 
@@ -100,7 +102,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: &AccountArgs) -> Resu
         queue: args.queue.as_ref().map(ToString::to_string),
         ..ListAccountRequest::default()
     };
-    let mut entries = admin.account(wanted).await?;
+    let mut entries = admin.stream(wanted).await?;
     let output = &mut invocation.output;
     let mut rows = Vec::new();
     while let Some(entry) = entries.next().await? {
@@ -123,8 +125,8 @@ pub(crate) async fn run(invocation: &mut Invocation, args: &AccountArgs) -> Resu
     }
     output.flush()?;
     if output.is_text() {
-        let dlq = connected.client.dlq();
-        let log = dlq.describe_log(&connected.queue_manager()).await?;
+        let queue_manager = connected.queue_manager();
+        let log = admin.call(DescribeLogRequest { queue_manager }).await?;
         output.remark(&reach(&log));
     }
     Ok(())

@@ -6,6 +6,7 @@ mod users;
 
 use ferrymq_client::admin_wire::{DisplayedObject, ListUsersRequest};
 use ferrymq_mqsc::Command;
+use ferrymq_operations::Transport as _;
 use serde::Serialize;
 
 use crate::cli::{AuthCommand, ExplainArgs};
@@ -63,11 +64,7 @@ async fn explain(invocation: &mut Invocation, args: ExplainArgs) -> Result<(), F
         None => (command.set("OBJTYPE", "QMGR"), "QMGR".to_owned()),
     };
     // Callers without a role may not list the users.
-    let users = connected
-        .client
-        .auth()
-        .list_users(ListUsersRequest {})
-        .await;
+    let users = connected.client.admin().call(ListUsersRequest {}).await;
     let mut users = users.unwrap_or_default().users.into_iter();
     let account = users
         .find(|user| user.name == args.principal)

@@ -2,7 +2,10 @@
 
 use std::path::Path;
 
-use ferrymq_client::admin_wire::CreateBackupResponse;
+use ferrymq_client::admin_wire::{
+    CreateBackupResponse, CreateClusterBackupRequest, DescribeBackupRequest,
+};
+use ferrymq_operations::{Operations as _, Transport as _};
 use ferrymq_qmgr::{
     BackupError, BackupReport, Cut, Freshness, Manifest, list_backups, restore_backup,
     verify_backup,
@@ -273,7 +276,9 @@ fn stores_of(manifest: &Manifest) -> Vec<StoreDocument> {
 
 async fn create_for_cluster(invocation: &mut Invocation, directory: &str) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::No).await?;
-    let made = connected.client.cluster().create_backup(directory).await?;
+    let directory = directory.to_owned();
+    let request = CreateClusterBackupRequest { directory };
+    let made = connected.client.admin().call(request).await?;
     let output = &mut invocation.output;
     let mut parts = Vec::new();
     for part in &made.parts {
@@ -300,8 +305,12 @@ async fn create_for_cluster(invocation: &mut Invocation, directory: &str) -> Res
 
 async fn create(invocation: &mut Invocation, directory: String) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::No).await?;
-    let made = connected.client.admin().create_backup(&directory).await?;
-    let copies = connected.client.admin().describe_backup(&directory).await?;
+    let admin = connected.client.admin();
+    let made = admin.create_backup(&directory).await?;
+    let request = DescribeBackupRequest {
+        directory: directory.clone(),
+    };
+    let copies = admin.call(request).await?.copies;
     let copies = copies.into_iter().map(|copy| CopyDocument {
         qmgr: Some(copy.queue_manager).filter(|name| !name.is_empty()),
         problem: Some(copy.problem).filter(|problem| !problem.is_empty()),

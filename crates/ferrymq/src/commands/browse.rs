@@ -1,7 +1,7 @@
 //! `ferrymq browse`: never removes.
 
 use ferrymq_client::{ClientError, Connector, Responses, wire};
-use ferrymq_message::Message;
+use ferrymq_operations::Message;
 
 use super::lines;
 use crate::cli::BrowseArgs;

@@ -14,7 +14,11 @@ use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use ferrymq_client::admin_wire::{DrainNodeRequest, ListMembersResponse, Member, ReplicaSet};
+use ferrymq_client::admin_wire::{
+    CreateJoinTokenRequest, CreateSnapshotRequest, DrainNodeRequest, ListMembersResponse, Member,
+    RemoveMemberRequest, ReplicaSet,
+};
+use ferrymq_operations::{Operations as _, Transport as _};
 use ferrymq_qmgr::config::NodeConfig;
 use ferrymq_qmgr::{JOIN_TOKEN_BYTES_MAX, JoinOptions, Joined};
 use serde::Serialize;
@@ -164,8 +168,8 @@ pub(crate) async fn run(
         } => recover::run(invocation, &config, discard_later_data).await,
         ClusterCommand::Leader(LeaderCommand::Transfer { node }) => {
             let connected = invocation.connect(Retry::No).await?;
-            let cluster = connected.client.cluster();
-            let leader = cluster.lead(&node.unwrap_or_default()).await?;
+            let admin = connected.client.admin();
+            let leader = admin.transfer_leadership(&node.unwrap_or_default()).await?;
             let text = format!("node {leader} is the leader");
             invocation
                 .output
@@ -173,7 +177,8 @@ pub(crate) async fn run(
         }
         ClusterCommand::Snapshot => {
             let connected = invocation.connect(Retry::No).await?;
-            let index = connected.client.cluster().snapshot().await?;
+            let admin = connected.client.admin();
+            let index = admin.call(CreateSnapshotRequest {}).await?.index;
             let text = format!("the snapshot has the definitions up to log entry {index}");
             invocation.output.answer(&text, &SnapshotDocument { index })
         }
@@ -219,10 +224,7 @@ async fn token(
     let file = out.map(|path| stage_secret_file(path).map(|file| (path, file)));
     let file = file.transpose()?;
     let connected = invocation.connect(Retry::No).await?;
-    let cluster = connected.client.cluster();
-    let made = cluster
-        .create_token(valid, &replace.unwrap_or_default())
-        .await;
+    let made = create_token(&connected.client, valid, replace.unwrap_or_default()).await;
     let Some((path, mut file)) = file else {
         let token = made?;
         let document = TokenDocument {
@@ -313,7 +315,7 @@ async fn join_unattended(
             node.node.data_dir.display()
         )));
     }
-    let token = client.cluster().create_token(TOKEN_LIFETIME, "").await?;
+    let token = create_token(&client, TOKEN_LIFETIME, String::new()).await?;
     let joined = ferrymq_qmgr::join(&node, &token, options).await?;
     say_who(invocation, &node, config, &joined)
 }
@@ -386,7 +388,10 @@ async fn leave(invocation: &mut Invocation, node: &str) -> Result<(), Failure> {
     for line in holdings(&connected.client, node).await? {
         invocation.output.remark(&line);
     }
-    let left = connected.client.cluster().remove(node).await?;
+    let request = RemoveMemberRequest {
+        member: node.to_owned(),
+    };
+    let left = connected.client.admin().call(request).await?;
     if !left.queue_managers.is_empty() {
         invocation.output.remark(&format!(
             "{} refuses new messages there and can still be drained; to move it, add it to \
@@ -405,8 +410,8 @@ async fn leave(invocation: &mut Invocation, node: &str) -> Result<(), Failure> {
 async fn members(invocation: &mut Invocation) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::No).await?;
     let members = connected.client.admin().members().await?;
-    let sets = connected.client.replication().list("").await?;
-    let releases = connected.client.cluster().releases().await?;
+    let sets = connected.client.admin().replica_sets("").await?;
+    let releases = connected.client.admin().releases().await?;
     let output = &mut invocation.output;
     if !output.is_text() {
         return output.document(&MembersDocument::new(&members, &sets, &releases));
@@ -457,4 +462,15 @@ async fn members(invocation: &mut Invocation) -> Result<(), Failure> {
         }
     ));
     Ok(())
+}
+
+/// A secret with which one machine can join, in place of the node `replaces` unless that is empty.
+async fn create_token(
+    client: &ferrymq_client::Client,
+    lifetime: Duration,
+    replaces: String,
+) -> Result<String, Failure> {
+    let valid_ms = u64::try_from(lifetime.as_millis()).unwrap_or(u64::MAX);
+    let request = CreateJoinTokenRequest { valid_ms, replaces };
+    Ok(client.admin().call(request).await?.token)
 }

@@ -11,6 +11,7 @@ use ferrymq_mqsc::{
     Change, FindingKind, Judgement, Rehearsal, ScriptCommand, Verdict, export_portable, findings,
     lost_access, newly_exposed, propose, read_script, refused_publications, risks,
 };
+use ferrymq_operations::Operations as _;
 use serde::Serialize;
 
 use crate::cli::{ConfigCommand, PlanArgs};

@@ -1,6 +1,6 @@
 //! `ferrymq dump --all`: every message, for a machine to read.
 
-use ferrymq_message::Message;
+use ferrymq_operations::{Message, Operations as _};
 
 use crate::failure::Failure;
 use crate::invocation::{Invocation, Retry};

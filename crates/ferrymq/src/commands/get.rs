@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use ferrymq_client::{Connection, QueueHandle, Transaction, wire};
-use ferrymq_message::{Message, id_text};
+use ferrymq_operations::{Message, id_text};
 use ferrymq_types::ReasonCode;
 
 use super::lines;

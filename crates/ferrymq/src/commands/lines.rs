@@ -1,6 +1,6 @@
 //! `--lines` of `get`, `browse` and `sub`: one line for each message.
 
-use ferrymq_message::Message;
+use ferrymq_operations::Message;
 
 use crate::failure::Failure;
 use crate::output::Output;

@@ -7,12 +7,13 @@ mod shell;
 
 use std::collections::VecDeque;
 
+use ferrymq_client::ClientError;
 use ferrymq_client::admin_wire::{DisplayedObject, RunMqscResponse};
-use ferrymq_client::{COMMANDS_TOGETHER_MAX, ClientError};
 use ferrymq_conversion::text_file::Syntax;
 use ferrymq_mqsc::{
     Answer, Place, Report, RunOrder, ScriptError, ScriptGuard, ScriptReader, Statement, parse,
 };
+use ferrymq_operations::{COMMANDS_TOGETHER_MAX, Operations as _};
 use serde::Serialize;
 use serde_json::{Map, Value};
 use tokio::sync::mpsc;

@@ -2,9 +2,10 @@
 
 use ferrymq_client::Client;
 use ferrymq_client::admin_wire::{
-    AddQueueManagerRequest, DeleteQueueManagerRequest, MoveQueueManagerRequest, PlacedQueueManager,
-    PlacementNode,
+    AddQueueManagerRequest, DeleteQueueManagerRequest, ListPlacementRequest,
+    MoveQueueManagerRequest, PlacedQueueManager, PlacementNode,
 };
+use ferrymq_operations::Transport as _;
 use serde_json::{Value, json};
 
 use crate::cli::qmgr::{CreateArgs, QmgrCommand};
@@ -42,7 +43,7 @@ pub(crate) async fn run(invocation: &mut Invocation, command: QmgrCommand) -> Re
             invocation.done = Some(format!(
                 "{queue_manager} may be suspended or deleted; check `ferrymq qmgr list`, and repeat the command to complete it"
             ));
-            let warnings = client.placement().delete(request).await?.warnings;
+            let warnings = client.admin().call(request).await?.warnings;
             for warning in &warnings {
                 invocation.output.remark(&format!("warning: {warning}"));
             }
@@ -67,7 +68,7 @@ async fn create(
         uniform_cluster: args.uniform.map(|name| name.to_string()).or(none),
     };
     invocation.done = Some(REPEAT.to_owned());
-    let created = client.placement().create(request).await?;
+    let created = client.admin().call(request).await?;
     let placed = created.queue_manager.unwrap_or_default();
     let name = &placed.name;
     let text = match placed.uniform_cluster.as_str() {
@@ -93,7 +94,7 @@ pub(super) async fn relocate(
 ) -> Result<PlacedQueueManager, Failure> {
     invocation.done = Some(REPEAT.to_owned());
     let name = request.queue_manager.clone();
-    let moved = client.placement().relocate(request).await?;
+    let moved = client.admin().call(request).await?;
     if !moved.changed_channels.is_empty() {
         let channels = moved.changed_channels.join(", ");
         let text = format!("updated CONNAME of {channels}; export CCDT files again");
@@ -140,7 +141,7 @@ fn document(placed: &PlacedQueueManager) -> Value {
 }
 
 async fn list(invocation: &mut Invocation, client: &Client) -> Result<(), Failure> {
-    let found = client.placement().list().await?;
+    let found = client.admin().call(ListPlacementRequest {}).await?;
     let all = &found.queue_managers;
     let active = |node: &PlacementNode| all.iter().filter(|q| q.active_node == node.name).count();
     let copies = |node: &PlacementNode| all.iter().filter(|q| q.nodes.contains(&node.name)).count();

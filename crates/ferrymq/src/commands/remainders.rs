@@ -5,6 +5,7 @@ use std::time::Duration;
 use ferrymq_client::admin_wire::UniformCluster;
 use ferrymq_client::{Client, ClientError};
 use ferrymq_mqsc::{Remainder, Suspensions};
+use ferrymq_operations::Operations as _;
 use ferrymq_types::{QueueName, ReasonCode};
 use futures::future::join_all;
 
@@ -19,16 +20,12 @@ const COUNT_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) async fn others(
     connected: &Connected,
 ) -> Result<Option<(String, UniformCluster)>, Failure> {
-    let all = connected.client.placement().uniform_clusters().await?;
+    let all = connected.client.admin().uniform_clusters().await?;
     let mut name = connected.queue_manager();
-    if name.is_empty() && !all.clusters.is_empty() {
+    if name.is_empty() && !all.is_empty() {
         name = sugar::queue_manager_name(connected).await?;
     }
-    let Some(mut cluster) = all
-        .clusters
-        .into_iter()
-        .find(|it| it.members.contains(&name))
-    else {
+    let Some(mut cluster) = all.into_iter().find(|it| it.members.contains(&name)) else {
         return Ok(None);
     };
     cluster.members.retain(|member| *member != name);
@@ -137,7 +134,7 @@ pub(super) async fn remainders(
 
 /// Such as `5 on QM2`.
 async fn remainder(client: &Client, member: &str, queue: &str) -> Option<String> {
-    let counted = client.dlq().count_messages(member, queue).await;
+    let counted = client.admin().count_messages(member, queue).await;
     match counted.map(|it| it.ready + it.locked + it.delayed + it.scheduled + it.held) {
         Ok(0) => None,
         Ok(depth) => Some(format!("{depth} on {member}")),

@@ -6,8 +6,9 @@ pub(super) mod report;
 use std::time::Duration;
 
 use ferrymq_client::Client;
-use ferrymq_client::admin_wire::ReplicaSet;
+use ferrymq_client::admin_wire::{RecoverFromCopyRequest, ReplicaSet};
 use ferrymq_mqsc::Command;
+use ferrymq_operations::{Operations as _, Transport as _};
 use ferrymq_types::QueueManagerName;
 use serde_json::json;
 
@@ -35,7 +36,7 @@ pub(crate) async fn run(
         }
         ReplicaCommand::Switch { queue_manager, to } => {
             let (name, to) = (queue_manager.as_str(), to.unwrap_or_default());
-            let node = client.replication().switch(name, &to).await?.active_node;
+            let node = client.admin().switch_active(name, &to).await?.active_node;
             invocation.output.answer(
                 &format!("{name} is active on {node}"),
                 &json!({"qmgr": name, "active": node}),
@@ -69,7 +70,7 @@ async fn wait_in_sync(
 ) -> Result<Vec<ReplicaSet>, Failure> {
     let mut needed = None;
     loop {
-        let sets = client.replication().list(only).await?;
+        let sets = client.admin().replica_sets(only).await?;
         let mut problems = report::problems(&sets);
         if problems.is_empty() && !sets.is_empty() {
             let mut members = client.admin().members().await?.members;
@@ -101,7 +102,7 @@ async fn status(
     let mut sets = if wait {
         wait_in_sync(invocation, client, only).await?
     } else {
-        client.replication().list(only).await?
+        client.admin().replica_sets(only).await?
     };
     if sets.is_empty() {
         let subject = match only {
@@ -135,7 +136,7 @@ async fn replace(
     new: &str,
 ) -> Result<(), Failure> {
     let uses = |set: &ReplicaSet, node: &str| set.configured_nodes.iter().any(|name| name == node);
-    let mut sets = client.replication().list(only).await?;
+    let mut sets = client.admin().replica_sets(only).await?;
     sets.retain(|set| uses(set, old));
     if sets.is_empty() {
         return Err(Failure::NothingThere(format!(
@@ -187,10 +188,12 @@ async fn recover(
             "{name} would restart from the copy on {node} alone: acknowledged messages may be missing, and consumed ones may return. Make sure that its other nodes are off, then confirm with --yes"
         )));
     }
-    let replication = client.replication();
-    let recovered = replication
-        .recover_from_copy(name.as_str(), node, discard_later_data)
-        .await?;
+    let request = RecoverFromCopyRequest {
+        queue_manager: name.to_string(),
+        node: node.to_owned(),
+        discard_later_data,
+    };
+    let recovered = client.admin().call(request).await?;
     let source = &recovered.source.unwrap_or_default();
     let others = recovered.others.iter();
     for warning in others.filter_map(|other| copies::warning(source, other)) {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ferrymq_client::{ConnectionError, Get, Transaction, reply_to, wire};
-use ferrymq_message::id_text;
+use ferrymq_operations::id_text;
 use ferrymq_types::{MESSAGE_LENGTH_MAX, MessageDescriptor, ReasonCode};
 
 use crate::cli::{ReplyArgs, ReplyWith};

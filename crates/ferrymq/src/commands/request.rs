@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use ferrymq_client::{ReplyQueue, wire};
-use ferrymq_message::{Message, id_text};
+use ferrymq_operations::{Message, id_text};
 use ferrymq_types::ReportOptions;
 
 use super::get::write_message;

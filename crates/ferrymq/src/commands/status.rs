@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use ferrymq_client::Client;
 use ferrymq_client::admin_wire::{Member, ReplicaSet};
+use ferrymq_operations::Operations as _;
 use futures::future::join_all;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -40,12 +41,12 @@ struct Status<'a> {
 pub(crate) async fn run(invocation: &mut Invocation, args: &StatusArgs) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::Yes).await?;
     let cluster = connected.client.admin().members().await?;
-    let releases = connected.client.cluster().releases().await?;
+    let releases = connected.client.admin().releases().await?;
     let client = connected.client.clone().with_timeout(Some(ANSWER_TIMEOUT));
     let only = args.queue_manager.as_ref().map(ToString::to_string);
     let only = only.or_else(|| invocation.options.queue_manager_name());
     let is_wanted = |name: &String| only.as_ref().is_none_or(|only| only == name);
-    let mut sets = connected.client.replication().list("").await?;
+    let mut sets = connected.client.admin().replica_sets("").await?;
     sets.retain(|set| is_wanted(&set.queue_manager));
     let members = cluster.members.iter();
     let single = members

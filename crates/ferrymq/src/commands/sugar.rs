@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use ferrymq_client::admin_wire::{DisplayedObject, RunMqscResponse};
 use ferrymq_client::{CallError, Client, ClientError};
 use ferrymq_mqsc::Command;
+use ferrymq_operations::Operations as _;
 use ferrymq_types::ReasonCode;
 use serde::Serialize;
 

@@ -1,7 +1,7 @@
 //! `ferrymq xa`: the XA branches of a queue manager.
 
-use ferrymq_client::BranchAction;
-use ferrymq_client::admin_wire::XaBranch;
+use ferrymq_client::admin_wire::{ForceBranchRequest, ListBranchesRequest, XaBranch};
+use ferrymq_operations::Transport as _;
 use serde_json::json;
 
 use super::dlq::span;
@@ -12,9 +12,9 @@ use crate::invocation::{Invocation, Retry};
 pub(crate) async fn run(invocation: &mut Invocation, command: XaCommand) -> Result<(), Failure> {
     let (args, action, done) = match command {
         XaCommand::List => return list(invocation).await,
-        XaCommand::Commit(args) => (args, BranchAction::Commit, "committed"),
-        XaCommand::Rollback(args) => (args, BranchAction::Rollback, "rolled back"),
-        XaCommand::Forget(args) => (args, BranchAction::Forget, "forgotten"),
+        XaCommand::Commit(args) => (args, "commit", "committed"),
+        XaCommand::Rollback(args) => (args, "rollback", "rolled back"),
+        XaCommand::Forget(args) => (args, "forget", "forgotten"),
     };
     let xid = args.xid;
     if !invocation.options.yes {
@@ -23,15 +23,13 @@ pub(crate) async fn run(invocation: &mut Invocation, command: XaCommand) -> Resu
         )));
     }
     let connected = invocation.connect(Retry::Yes).await?;
-    let admin = connected.client.admin();
-    admin
-        .force_xa_branch(
-            &connected.queue_manager(),
-            &xid,
-            args.owner.as_deref(),
-            action,
-        )
-        .await?;
+    let request = ForceBranchRequest {
+        queue_manager: connected.queue_manager(),
+        xid: xid.clone(),
+        user: args.owner,
+        action: action.to_owned(),
+    };
+    connected.client.admin().call(request).await?;
     invocation.output.answer(
         &format!("branch {xid} is {done}"),
         &json!({"xid": xid, "result": done}),
@@ -40,11 +38,9 @@ pub(crate) async fn run(invocation: &mut Invocation, command: XaCommand) -> Resu
 
 async fn list(invocation: &mut Invocation) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::Yes).await?;
-    let all = connected
-        .client
-        .admin()
-        .xa_branches(&connected.queue_manager())
-        .await?;
+    let queue_manager = connected.queue_manager();
+    let request = ListBranchesRequest { queue_manager };
+    let all = connected.client.admin().call(request).await?.branches;
     if !invocation.output.is_text() {
         let document = |it: &XaBranch| {
             json!({

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use ferrymq_client::Client;
 use ferrymq_client::admin_wire::{Replica, ReplicaSet};
+use ferrymq_operations::Operations as _;
 use futures::future::try_join_all;
 use nix::sys::signal::Signal;
 use rand::RngExt as _;
@@ -111,7 +112,11 @@ impl Cluster {
                 Some(client) => client,
                 None => self.admin(node).await?,
             };
-            let set = client.replication().list(&format!("QM{qmgr}")).await?.pop();
+            let set = client
+                .admin()
+                .replica_sets(&format!("QM{qmgr}"))
+                .await?
+                .pop();
             kept = Some(client);
             match set {
                 Some(set) if wanted(&set) => Ok(set),
@@ -172,8 +177,8 @@ impl Cluster {
             Ok(self
                 .admin(node)
                 .await?
-                .replication()
-                .switch(&name, &to)
+                .admin()
+                .switch_active(&name, &to)
                 .await?)
         })
         .await

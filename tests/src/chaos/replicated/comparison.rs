@@ -4,6 +4,7 @@ use std::fmt::Debug;
 use std::path::Path;
 
 use bytes::Bytes;
+use ferrymq_operations::Operations as _;
 use ferrymq_replica::sim::{open_stopped, stopped_log_end};
 use ferrymq_store::RecoveredRow;
 use ferrymq_store_rocksdb::{Kv, RocksOptions};

@@ -1,5 +1,6 @@
 //! The objects of a run, and failovers right after they change.
 
+use ferrymq_operations::Operations as _;
 use ferrymq_types::ReasonCode;
 use futures::future::try_join_all;
 

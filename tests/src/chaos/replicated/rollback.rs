@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use ferrymq_journal::{BLOCK_BYTES, HEADER_BYTES, Journal, JournalOptions, OsDisk, RESERVE_FILE};
+use ferrymq_operations::Operations as _;
 use ferrymq_store::{Place, RecordLog as _};
 use nix::sys::signal::Signal;
 use rand::RngExt as _;

@@ -2,7 +2,7 @@
 
 use axum::http::{HeaderMap, HeaderValue};
 use bytes::Bytes;
-use ferrymq_message::{Message, parse_full_id, parse_property, property_text};
+use ferrymq_operations::{Message, parse_full_id, parse_property, property_text};
 use ferrymq_proto::v1;
 use ferrymq_types::{CorrelationId, PRIORITY_MAX, Timestamp};
 
@@ -210,22 +210,8 @@ pub(super) fn write(message: &Message, version: Version, with_extensions: bool) 
                 "ferrymq-dead-letter-origin",
                 format!("{}@{}", death.queue, death.queue_manager),
             ));
-            let facts = [
-                ("ferrymq-dead-letter-topic", message.origin_topic.clone()),
-                (
-                    "ferrymq-dead-letter-subscription",
-                    message.origin_subscription.clone(),
-                ),
-                (
-                    "ferrymq-dead-letter-expiry",
-                    message.original_expiry.map(|at| at.to_string()),
-                ),
-            ];
-            values.extend(
-                facts
-                    .into_iter()
-                    .filter_map(|(name, value)| Some((name, value?))),
-            );
+            let facts = message.facts.iter();
+            values.extend(facts.map(|(fact, value)| (fact.header, value.to_string())));
         }
     }
     let mut headers = trace::headers(message);

@@ -8,7 +8,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use bytes::Bytes;
-use ferrymq_message::Message;
+use ferrymq_operations::Message;
 use ferrymq_proto::v1;
 use ferrymq_types::{MESSAGE_LENGTH_MAX, MessageDescriptor, ReasonCode};
 use futures::TryStreamExt as _;

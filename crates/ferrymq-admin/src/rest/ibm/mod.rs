@@ -23,6 +23,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{any, get, post};
 use axum::{Extension, Json, Router};
 use ferrymq_authority::Role;
+use ferrymq_operations::Operations as _;
 use ferrymq_transport::PeerInfo;
 use ferrymq_types::ReasonCode;
 use serde::Deserialize;

@@ -7,6 +7,7 @@ use axum::extract::Path;
 use axum::http::HeaderMap;
 use bytes::Bytes;
 use ferrymq_mqsc::Command;
+use ferrymq_operations::Operations as _;
 use ferrymq_proto::admin_v1 as pb;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -61,7 +62,7 @@ pub(super) async fn run(
     let client = caller.user.client();
     let (codes, mut responses) = match parse_json(&body)? {
         Action::Text { parameters } => {
-            let report = client.mqsc(&qmgr, parameters.command, None).await?;
+            let report = client.run_mqsc(&qmgr, &parameters.command).await?;
             (
                 (report.completion_code, report.reason),
                 text_responses(&report),
@@ -96,7 +97,7 @@ pub(super) async fn run(
             let command = response_parameters
                 .iter()
                 .try_fold(command, |command, name| command.request(name))?;
-            let report = client.mqsc(&qmgr, command.text().to_owned(), None).await?;
+            let report = client.run_mqsc(&qmgr, command.text()).await?;
             let is_wanted = |name: &str| {
                 !(is_command_server
                     || EXTENSIONS.contains(&name)
@@ -131,7 +132,7 @@ pub(super) async fn run(
 async fn channel_type(client: &Client, qmgr: &str, name: &str) -> Result<Option<String>> {
     let display = Command::new("DISPLAY", "CHANNEL", name);
     // The ALTER reports what is wrong with the name.
-    let found = Object::all(client.mqsc(qmgr, display.text().to_owned(), None).await?);
+    let found = Object::all(client.run_mqsc(qmgr, display.text()).await?);
     let types = found.iter().map(|channel| channel.get("CHLTYPE"));
     Ok(types
         .min_by_key(|kind| *kind == "CLNTCONN")

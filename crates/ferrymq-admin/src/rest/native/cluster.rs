@@ -7,6 +7,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
+use ferrymq_operations::Operations as _;
 use futures::{StreamExt as _, stream};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -85,7 +86,7 @@ pub(super) async fn transfer_leadership(caller: Caller, body: Bytes) -> Result<S
     caller
         .user
         .client()
-        .transfer_leadership(parse_json::<Transfer>(&body)?.member)
+        .transfer_leadership(&parse_json::<Transfer>(&body)?.member)
         .await?;
     Ok(StatusCode::NO_CONTENT)
 }

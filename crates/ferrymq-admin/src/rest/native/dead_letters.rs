@@ -2,7 +2,7 @@
 
 use axum::Json;
 use axum::extract::Query;
-use ferrymq_message::origin_text;
+use ferrymq_operations::{Operations as _, REMOVED_QUEUE, origin_text};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::ReasonCode;
 use serde::{Deserialize, Serialize};
@@ -11,7 +11,6 @@ use utoipa::{IntoParams, ToSchema};
 use super::request::{Call, List, Paging, Scope};
 use crate::documents::{LogEntry, non_empty, time};
 use crate::error::Result;
-use crate::listing::REMOVED_QUEUE;
 use crate::selection::optional_id;
 
 /// Dead letters on one queue with the same origin and reason, and similar causes.

@@ -9,6 +9,7 @@ use axum::http::header::LOCATION;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use ferrymq_authority::Permission;
+use ferrymq_operations::{Operations as _, Reach};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::admin_v1::move_messages_request::To;
 use ferrymq_types::ReasonCode;
@@ -17,11 +18,10 @@ use utoipa::ToSchema;
 
 use super::request::{Call, List, Paging, Scope};
 use super::unknown_resource;
+use crate::client::job_control;
 use crate::documents::time;
 use crate::error::{Error, Result};
-use crate::operations::{
-    Operation, Progress, Reach, State, UNDO_SECONDS, job_request, undo_request,
-};
+use crate::operations::{Operation, Progress, State, UNDO_SECONDS, job_request, undo_request};
 use crate::rest::parse_json;
 use crate::selection::Filter;
 
@@ -381,7 +381,9 @@ pub(super) async fn control_job(call: Call, Path(path): Path<String>) -> Result<
     if let Ok(number) = id.parse() {
         return Ok(Job::of_redrive(
             &call.qmgr,
-            call.client.control_job(&call.qmgr, number, action).await?,
+            call.client
+                .control_job(&call.qmgr, number, job_control(action)?)
+                .await?,
         )
         .accepted());
     }

@@ -4,6 +4,7 @@ use std::sync::{Arc, LazyLock};
 
 use axum::Json;
 use axum::extract::State;
+use ferrymq_operations::DEAD_LETTER_FACTS;
 use serde_json::{Map, Value, json};
 use utoipa::OpenApi;
 
@@ -44,6 +45,15 @@ static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
         if let Some(kind) = field["type"].get(0).cloned() {
             field["type"] = kind;
         }
+    }
+    let dead_letter = &mut document["components"]["schemas"]["DeadLetter"];
+    for fact in DEAD_LETTER_FACTS {
+        dead_letter["properties"][fact.key] =
+            json!({"type": ["string", "null"], "description": fact.description});
+    }
+    // The facts were declared as a map of any keys.
+    if let Some(schema) = dead_letter.as_object_mut() {
+        schema.remove("additionalProperties");
     }
     let paths = document["paths"]
         .as_object_mut()

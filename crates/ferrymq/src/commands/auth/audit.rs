@@ -1,6 +1,7 @@
 //! `ferrymq log audit`.
 
 use ferrymq_client::admin_wire as pb;
+use ferrymq_operations::Transport as _;
 use ferrymq_types::Timestamp;
 use serde_json::{Value, json};
 
@@ -32,7 +33,7 @@ pub(crate) async fn run(invocation: &mut Invocation, args: AuditArgs) -> Result<
     };
     loop {
         let client = invocation.client_for_one(&connected);
-        let entries = client.auth().list_audit(request.clone()).await?.entries;
+        let entries = client.admin().call(request.clone()).await?.entries;
         let Some(last) = entries.last() else {
             return Ok(());
         };
@@ -54,8 +55,8 @@ async fn verify(invocation: &mut Invocation, connected: &Connected) -> Result<()
     };
     let log = invocation
         .client_for_one(connected)
-        .auth()
-        .verify_audit(request)
+        .admin()
+        .call(request)
         .await?;
     let problem = Some(log.problem).filter(|problem| !problem.is_empty());
     let output = &mut invocation.output;

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use ferrymq_client::admin_wire as pb;
+use ferrymq_operations::Transport as _;
 use serde_json::json;
 
 use crate::cli::ExplainArgs;
@@ -12,7 +13,7 @@ pub(super) async fn run(invocation: &mut Invocation, args: ExplainArgs) -> Resul
     let mut request = request(args)?;
     let connected = invocation.connect(Retry::Yes).await?;
     request.queue_manager = connected.queue_manager();
-    let decision = connected.client.auth().explain_access(request).await?;
+    let decision = connected.client.admin().call(request).await?;
     let output = &mut invocation.output;
     if !output.is_text() {
         let steps = decision.steps.iter().map(|step| {

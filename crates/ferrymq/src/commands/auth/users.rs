@@ -4,6 +4,7 @@ use std::fs::File;
 
 use ferrymq_client::admin_wire as pb;
 use ferrymq_conversion::text_file::{self, Syntax};
+use ferrymq_operations::Transport as _;
 use ferrymq_types::Timestamp;
 use serde_json::{Value, json};
 
@@ -37,7 +38,7 @@ pub(super) async fn user(invocation: &mut Invocation, command: UserCommand) -> R
                 roles,
                 groups,
             };
-            let added = connect(invocation).await?.auth().add_user(request).await?;
+            let added = connect(invocation).await?.admin().call(request).await?;
             return report(invocation, "Added", &added.user.unwrap_or_default());
         }
         UserCommand::Passwd { name, password } => pb::UpdateUserRequest {
@@ -79,8 +80,8 @@ pub(super) async fn role(invocation: &mut Invocation, command: RoleCommand) -> R
 pub(super) async fn who_am_i(invocation: &mut Invocation) -> Result<(), Failure> {
     let me = connect(invocation)
         .await?
-        .auth()
-        .who_am_i(pb::WhoAmIRequest {})
+        .admin()
+        .call(pb::WhoAmIRequest {})
         .await?;
     let text = format!("{} ({}), roles: {}", me.name, me.mechanism, cell(&me.roles));
     invocation.output.answer(
@@ -103,11 +104,7 @@ fn unchanged(name: String) -> pb::UpdateUserRequest {
 
 async fn update(invocation: &mut Invocation, change: pb::UpdateUserRequest) -> Result<(), Failure> {
     let disabled = (change.disabled == Some(true)).then(|| change.name.clone());
-    let updated = connect(invocation)
-        .await?
-        .auth()
-        .update_user(change)
-        .await?;
+    let updated = connect(invocation).await?.admin().call(change).await?;
     if let Some(name) = disabled {
         invocation.output.remark(&format!(
             "warning: this refuses only the password and tokens of {name}. A certificate with CN={name}, or an MCAUSER of that name, still works: revoke the certificate, or block the user with SET CHLAUTH TYPE(BLOCKUSER)"
@@ -118,11 +115,7 @@ async fn update(invocation: &mut Invocation, change: pb::UpdateUserRequest) -> R
 
 async fn remove(invocation: &mut Invocation, name: String) -> Result<(), Failure> {
     let request = pb::RemoveUserRequest { name: name.clone() };
-    connect(invocation)
-        .await?
-        .auth()
-        .remove_user(request)
-        .await?;
+    connect(invocation).await?.admin().call(request).await?;
     let text = format!("Removed user {name}.");
     invocation
         .output
@@ -131,7 +124,7 @@ async fn remove(invocation: &mut Invocation, name: String) -> Result<(), Failure
 
 async fn all(invocation: &mut Invocation) -> Result<Vec<pb::User>, Failure> {
     let client = connect(invocation).await?;
-    let answer = client.auth().list_users(pb::ListUsersRequest {}).await?;
+    let answer = client.admin().call(pb::ListUsersRequest {}).await?;
     Ok(answer.users)
 }
 

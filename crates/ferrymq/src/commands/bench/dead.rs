@@ -9,6 +9,7 @@ use ferrymq_client::admin_wire::{
     MoveExpiry, MoveFilter, MoveMessagesRequest, ToOrigin, move_messages_request::To,
 };
 use ferrymq_client::{Client, Session, wire};
+use ferrymq_operations::Operations as _;
 use ferrymq_types::QueueName;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use serde::Serialize;
@@ -228,7 +229,7 @@ impl Bench {
         let mut times = Vec::new();
         for _ in 0..5 {
             let began = Instant::now();
-            report.groups = client.dlq().groups("").await?.len();
+            report.groups = client.admin().groups("").await?.len();
             times.push(began.elapsed().as_secs_f64() * 1e3);
         }
         times.sort_by(f64::total_cmp);
@@ -254,7 +255,7 @@ impl Bench {
             ..MoveMessagesRequest::default()
         };
         let began = Instant::now();
-        let mut answers = client.dlq().move_messages(request).await?;
+        let mut answers = client.admin().stream(request).await?;
         let mut moved = 0;
         while let Some(answer) = answers.next().await? {
             moved = answer.moved;

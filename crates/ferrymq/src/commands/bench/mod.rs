@@ -16,6 +16,7 @@ mod rows;
 
 use ferrymq_client::{Client, wire};
 use ferrymq_launcher::cpu_seconds;
+use ferrymq_operations::Operations as _;
 use std::sync::Arc;
 use tokio::task::JoinSet;
 

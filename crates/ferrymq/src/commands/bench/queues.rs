@@ -1,6 +1,7 @@
 //! Defines the default benchmark queues, and explains errors about missing ones.
 
 use ferrymq_client::{Client, ClientError, wire};
+use ferrymq_operations::Operations as _;
 use ferrymq_types::ReasonCode;
 
 use super::{Workload, load};

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use clap::ValueEnum as _;
 use ferrymq_client::Client;
+use ferrymq_operations::Operations as _;
 use ferrymq_types::QueueName;
 
 use super::body::Run;

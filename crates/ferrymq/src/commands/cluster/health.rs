@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use ferrymq_client::Client;
 use ferrymq_client::admin_wire::{ListMembersResponse, Member, ReplicaSet};
+use ferrymq_operations::Operations as _;
 use ferrymq_proto::slow_disk::SlowDisk;
 use futures::{StreamExt as _, stream};
 use serde::Serialize;
@@ -234,7 +235,7 @@ impl HealthDocument {
 pub(super) async fn run(invocation: &mut Invocation, skip_channels: bool) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::No).await?;
     let (members, needed) = settled_members(&connected.client).await?;
-    let replicas = connected.client.replication().list("").await?;
+    let replicas = connected.client.admin().replica_sets("").await?;
     let copies = Copies::ask(&connected.client, &replicas).await?;
     let mut health = HealthDocument::new(&replicas, &members, needed, copies.problems(&replicas));
     let queue_managers = reachable_queue_managers(&members.members, &replicas);

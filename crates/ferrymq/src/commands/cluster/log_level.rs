@@ -1,5 +1,7 @@
 //! `ferrymq cluster log-level`.
 
+use ferrymq_client::admin_wire::{GetLogLevelRequest, SetLogLevelRequest};
+use ferrymq_operations::Transport as _;
 use serde_json::json;
 
 use crate::failure::Failure;
@@ -11,10 +13,16 @@ pub(super) async fn run(
     level: Option<String>,
 ) -> Result<(), Failure> {
     let connected = invocation.connect(Retry::No).await?;
-    let (cluster, node) = (connected.client.cluster(), node.unwrap_or_default());
-    let (node, level) = match level {
-        Some(level) => (cluster.set_log_level(&node, &level).await?, level),
-        None => cluster.log_level(&node).await?,
+    let (admin, node) = (connected.client.admin(), node.unwrap_or_default());
+    let (node, level) = if let Some(level) = level {
+        let request = SetLogLevelRequest {
+            node,
+            level: level.clone(),
+        };
+        (admin.call(request).await?.node, level)
+    } else {
+        let current = admin.call(GetLogLevelRequest { node }).await?;
+        (current.node, current.level)
     };
     let text = format!("the log level of {node} is {level}");
     invocation

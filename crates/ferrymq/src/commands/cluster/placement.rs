@@ -1,7 +1,10 @@
 //! `ferrymq cluster balance` and `ferrymq cluster drain`: a node plans, and the steps are made one at a time.
 
-use ferrymq_client::admin_wire::{DrainNodeRequest, MoveQueueManagerRequest, PlannedMove};
+use ferrymq_client::admin_wire::{
+    DrainNodeRequest, MoveQueueManagerRequest, PlanBalanceRequest, PlannedMove,
+};
 use ferrymq_client::{Client, ClientError};
+use ferrymq_operations::{Operations as _, Transport as _};
 use serde_json::{Value, json};
 
 use crate::commands::qmgr::{REPEAT, relocate};
@@ -69,7 +72,7 @@ pub(super) async fn balance(
     dry_run: bool,
 ) -> Result<(), Failure> {
     let client = invocation.connect(Retry::Yes).await?.client;
-    let plan = client.placement().plan_balance(replicas).await?;
+    let plan = client.admin().call(PlanBalanceRequest { replicas }).await?;
     invocation.done = Some(REPEAT.to_owned());
     let mut left = plan.skipped;
     for planned in &plan.moves {
@@ -83,7 +86,7 @@ pub(super) async fn balance(
         let (name, from, to) = (&switch.queue_manager, &switch.from_node, &switch.to_node);
         announce(invocation, &format!("switch {name} from {from} to {to}"))?;
         if !dry_run {
-            let switched = client.replication().switch(name, to).await;
+            let switched = client.admin().switch_active(name, to).await;
             left.extend(refusal(switched.map_err(Failure::from))?);
         }
         switches.push(json!({"qmgr": name, "from": from, "to": to}));
@@ -110,7 +113,7 @@ pub(super) async fn drain(
     request: DrainNodeRequest,
 ) -> Result<(), Failure> {
     let client = invocation.connect(Retry::Yes).await?.client;
-    let mut plan = client.placement().drain(request.clone()).await?;
+    let mut plan = client.admin().call(request.clone()).await?;
     let node = plan.node.clone();
     if request.cancel {
         let text = format!(
@@ -134,7 +137,7 @@ pub(super) async fn drain(
         if !request.dry_run {
             let refused = make(invocation, &client, &planned).await?;
             refusals.extend(refused.map(|why| (planned.queue_manager.clone(), why)));
-            plan = client.placement().drain(request.clone()).await?;
+            plan = client.admin().call(request.clone()).await?;
         }
         tried.push(planned);
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use ferrymq_client::admin_wire::{DisplayedObject, RunMqscResponse};
 use ferrymq_client::{Client, ClientError};
+use ferrymq_operations::Operations as _;
 use ferrymq_types::{ReasonCode, mqrccf};
 
 use crate::commands::holds::{CONFIRM_AFTER, HeldQueue, Hold};
@@ -20,7 +21,7 @@ impl<'a> UniformMember<'a> {
     /// The members of all uniform clusters.
     pub(super) async fn all(client: &'a Client) -> Result<Vec<Self>, ClientError> {
         let mut all = Vec::new();
-        for cluster in client.placement().uniform_clusters().await?.clusters {
+        for cluster in client.admin().uniform_clusters().await? {
             all.extend(cluster.members.iter().map(|name| {
                 Self {
                     client,

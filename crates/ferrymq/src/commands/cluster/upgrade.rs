@@ -1,7 +1,8 @@
 //! `ferrymq cluster upgrade`.
 
 use ferrymq_client::Client;
-use ferrymq_client::admin_wire::GetUpgradeResponse;
+use ferrymq_client::admin_wire::{ConfirmUpgradeRequest, GetUpgradeRequest, GetUpgradeResponse};
+use ferrymq_operations::Transport as _;
 use serde_json::json;
 
 use crate::failure::Failure;
@@ -11,9 +12,9 @@ pub(super) async fn run(invocation: &mut Invocation, confirm: bool) -> Result<()
     let connected = invocation.connect(Retry::Yes).await?;
     let admin = connected.client.admin();
     if confirm {
-        admin.confirm_upgrade().await?;
+        admin.call(ConfirmUpgradeRequest {}).await?;
     }
-    let state = admin.upgrade_state().await?;
+    let state = admin.call(GetUpgradeRequest {}).await?;
     // The last two are always empty: `config check` lists the access that an upgrade has taken away.
     let document = json!({
         "release": state.release, "awaits_confirmation": state.awaits_confirmation, "obstacles": state.obstacles,
@@ -24,7 +25,7 @@ pub(super) async fn run(invocation: &mut Invocation, confirm: bool) -> Result<()
 
 /// What `cluster health` adds. It reports problems itself, so a failed call adds nothing.
 pub(super) async fn reminders(client: &Client) -> Vec<String> {
-    let state = client.admin().upgrade_state().await.ok();
+    let state = client.admin().call(GetUpgradeRequest {}).await.ok();
     Vec::from_iter(
         state
             .filter(|it| it.awaits_confirmation)

@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use ferrymq_client::ClientError;
 use ferrymq_client::admin_wire::RunMqscResponse;
-use ferrymq_client::{COMMANDS_TOGETHER_MAX, ClientError};
 use ferrymq_mqsc::{ScriptGuard, Statement};
 use ferrymq_objects::{Action, DefinitionKey};
+use ferrymq_operations::{COMMANDS_TOGETHER_MAX, Operations as _};
 use ferrymq_types::{ChannelName, ReasonCode};
 
 use super::apply::client_for_plan;

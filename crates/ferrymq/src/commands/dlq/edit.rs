@@ -6,7 +6,7 @@ use std::process::Command;
 use bytes::Bytes;
 use ferrymq_client::admin_wire::EditMessageRequest;
 use ferrymq_client::{properties_to_wire, wire};
-use ferrymq_message::Message;
+use ferrymq_operations::{Message, Operations as _, Transport as _};
 
 use crate::cli::EditArgs;
 use crate::commands::put::checked_properties;
@@ -20,7 +20,7 @@ pub(super) async fn run(invocation: &mut Invocation, args: &EditArgs) -> Result<
         None => None,
     };
     let connected = invocation.connect(Retry::Yes).await?;
-    let (dlq, queue_manager) = (connected.client.dlq(), connected.queue_manager());
+    let (admin, queue_manager) = (connected.client.admin(), connected.queue_manager());
     let found = super::messages::find(&connected, args.id).await?;
     if found.state == "replaced" {
         return Err(Failure::Usage(format!(
@@ -59,7 +59,7 @@ pub(super) async fn run(invocation: &mut Invocation, args: &EditArgs) -> Result<
         undo_s: u32::try_from(args.undo.undo_for.as_secs()).unwrap_or(u32::MAX),
     };
     if args.dry_run {
-        let preview = dlq.preview_edit(request).await?;
+        let preview = admin.preview_edit(request).await?;
         let output = &mut invocation.output;
         if !output.is_text() {
             return output.document(
@@ -72,7 +72,7 @@ pub(super) async fn run(invocation: &mut Invocation, args: &EditArgs) -> Result<
         ))?;
         return output.lines(preview.difference.lines());
     }
-    dlq.edit_message(request).await?;
+    admin.call(request).await?;
     invocation.output.remark("sent the edited message");
     Ok(())
 }

@@ -10,7 +10,7 @@ use ferrymq_client::admin_wire::{
 };
 use ferrymq_conversion::text_file::Syntax;
 use ferrymq_deadletter::{HandlerAction, HandlerTable, Subject, TABLE_LENGTH_MAX, Target, Wait};
-use ferrymq_message::{Message, origin_text};
+use ferrymq_operations::{Message, Operations as _, origin_text};
 use ferrymq_types::{
     ApplicationType, MessageDescriptor, MessageId, MessageType, Persistence, QueueName, ReasonCode,
 };
@@ -221,8 +221,7 @@ impl Handler {
             filter: Some(MoveFilter::default()),
             ..BrowseMessagesRequest::default()
         };
-        let dlq = self.connected.client.dlq();
-        let mut found = dlq.browse_messages(request).await?;
+        let mut found = self.connected.client.admin().stream(request).await?;
         let mut pass = Pass::default();
         let mut copies: BTreeMap<Identity, u32> = BTreeMap::new();
         while let Some(answer) = found.next().await? {
@@ -392,7 +391,7 @@ impl Handler {
             expiry: MoveExpiry::Remaining.into(),
             keep_cycles: true,
         };
-        let mut answers = self.connected.client.dlq().move_messages(request).await?;
+        let mut answers = self.connected.client.admin().stream(request).await?;
         let mut refused = Some(ReasonCode::NO_MSG_AVAILABLE);
         while let Some(answer) = answers.next().await? {
             let why = answer.refusals.first();
@@ -436,8 +435,8 @@ impl Dead {
             queue,
             queue_manager,
             reason,
-            topic: message.origin_topic,
-            subscription: message.origin_subscription,
+            topic: message.facts.topic(),
+            subscription: message.facts.subscription(),
             cause: death.cause,
             format,
             descriptor: MessageDescriptor {

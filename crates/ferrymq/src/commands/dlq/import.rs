@@ -6,6 +6,7 @@ use std::path::Path;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use ferrymq_client::admin_wire::{BrowseMessagesRequest, ExportedMessage, ImportMessagesRequest};
 use ferrymq_conversion::text_file::Syntax;
+use ferrymq_operations::{Operations as _, Transport as _};
 use ferrymq_proto::storage::StoredRow as _;
 use ferrymq_types::{MessageId, MessageRow, QueueName, ReasonCode};
 use serde::Deserialize;
@@ -79,7 +80,7 @@ pub(super) async fn run(
                 queue: queue.to_string(),
                 messages: next_batch(&mut messages),
             };
-            let answer = connected.client.dlq().import_messages(request).await?;
+            let answer = connected.client.admin().call(request).await?;
             imported += answer.imported;
             let done = format!("{} imported", plural(imported, "message"));
             if answer.reason != 0 {
@@ -160,7 +161,7 @@ async fn skip_present(
         ..BrowseMessagesRequest::default()
     };
     let mut present: BTreeMap<Identity, u64> = BTreeMap::new();
-    let mut answers = connected.client.dlq().browse_messages(request).await?;
+    let mut answers = connected.client.admin().stream(request).await?;
     loop {
         let answer = match answers.next().await {
             Ok(Some(answer)) => answer,

@@ -6,6 +6,7 @@ use ferrymq_client::admin_wire::{
     Job, JobControl, MoveExpiry, MoveMessagesRequest, PlanJobRequest, ToOrigin,
     move_messages_request::To,
 };
+use ferrymq_operations::{Operations as _, Reach};
 use ferrymq_types::{QueueName, ReasonCode, Timestamp};
 use serde::Serialize;
 
@@ -109,8 +110,9 @@ pub(super) async fn run(invocation: &mut Invocation, command: JobCommand) -> Res
         JobCommand::Undo { id } => (id, JobControl::Undo),
     };
     let connected = invocation.connect(Retry::Yes).await?;
-    let dlq = connected.client.dlq();
-    let job = dlq
+    let job = connected
+        .client
+        .admin()
         .control_job(&connected.queue_manager(), id, control)
         .await?;
     show(invocation, &job)
@@ -120,7 +122,7 @@ async fn list(invocation: &mut Invocation, id: Option<u32>) -> Result<(), Failur
     let connected = invocation.connect(Retry::Yes).await?;
     let jobs = connected
         .client
-        .dlq()
+        .admin()
         .jobs(&connected.queue_manager())
         .await?;
     let Some(id) = id else {
@@ -186,7 +188,8 @@ async fn plan(invocation: &mut Invocation, args: &JobArgs) -> Result<(), Failure
         limit: args.first,
         ..MoveMessagesRequest::default()
     };
-    let (found, _) = would_be_moved(invocation, &connected.client, &trial, None).await?;
+    let preview = would_be_moved(invocation, &connected.client, &trial, &Reach::One).await?;
+    let found = preview.counts;
     if !args.canary.is_empty()
         && let Some(remote) = found
             .targets
@@ -201,8 +204,9 @@ async fn plan(invocation: &mut Invocation, args: &JobArgs) -> Result<(), Failure
     if args.canary.is_empty() && args.rate.is_none() {
         invocation.output.remark("warning: without --canary or --rate the job sends all messages before --gate can stop it");
     }
-    let dlq = connected.client.dlq();
-    let job = dlq
+    let job = connected
+        .client
+        .admin()
         .plan_job(PlanJobRequest {
             queue_manager,
             queue: args.queue.to_string(),

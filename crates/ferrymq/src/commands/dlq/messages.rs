@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use ferrymq_client::admin_wire::{BrowseMessagesRequest, ReadMessageResponse};
 use ferrymq_client::{ClientError, wire};
-use ferrymq_message::Message;
+use ferrymq_operations::{Message, Operations as _};
 use ferrymq_types::{MessageId, QueueName, ReasonCode};
 use serde::Serialize;
 
@@ -80,8 +80,8 @@ impl<'a> Document<'a> {
         let dead = self.message.dead_letter.as_ref()?;
         Some(origin(
             (&dead.origin_queue, &dead.origin_qmgr),
-            dead.origin_topic.as_deref(),
-            dead.origin_subscription.as_deref(),
+            dead.facts.topic().as_deref(),
+            dead.facts.subscription().as_deref(),
         ))
     }
 
@@ -115,7 +115,7 @@ impl<'a> Document<'a> {
         let record = self.descriptor.failure.as_ref();
         let death = record.and_then(|record| record.current.as_ref());
         let removed = record.and_then(|record| record.removed.as_ref());
-        let facts = [
+        let mut facts = vec![
             ("State", Some(format!("{}, on {queue}", self.state))),
             ("JMS message id", self.message.jms_message_id.clone()),
             ("Trace id", self.message.trace_id.clone()),
@@ -123,10 +123,10 @@ impl<'a> Document<'a> {
             ("Origin", self.origin()),
             ("Reason", dead.map(|d| ReasonCode::new(d.mqrc).to_string())),
             ("Cause", self.cause().map(str::to_owned)),
-            (
-                "Original expiry",
-                dead.and_then(|d| d.original_expiry.clone()),
-            ),
+        ];
+        let labelled = dead.iter().flat_map(|dead| dead.facts.labelled());
+        facts.extend(labelled.map(|(label, value)| (label, Some(value.to_string()))));
+        facts.extend([
             ("Dead-lettered at", dead.and_then(|d| d.time.clone())),
             ("Dead-lettered by", death.map(|death| death.by.clone())),
             (
@@ -160,7 +160,7 @@ impl<'a> Document<'a> {
                     )
                 }),
             ),
-        ];
+        ]);
         let known = facts.into_iter().filter_map(|(name, value)| {
             Some(format!(
                 "{name}: {}",
@@ -219,7 +219,7 @@ pub(super) async fn browse(
             export,
             ..BrowseMessagesRequest::default()
         };
-        let mut answers = connected.client.dlq().browse_messages(request).await?;
+        let mut answers = connected.client.admin().stream(request).await?;
         let before = (examined, skipped);
         while let Some(answer) = answers.next().await? {
             examined = answer.examined.saturating_add(before.0);
@@ -274,8 +274,8 @@ pub(super) async fn find(
 ) -> Result<ReadMessageResponse, Failure> {
     let found = connected
         .client
-        .dlq()
-        .message(&connected.queue_manager(), id)
+        .admin()
+        .read_message(&connected.queue_manager(), id)
         .await;
     found.map_err(|error| match error.reason() {
         ReasonCode::NO_MSG_AVAILABLE => Failure::NothingThere(format!(

@@ -17,7 +17,7 @@ use ferrymq_client::admin_wire::{
 };
 use ferrymq_conversion::text_file::{self, Syntax};
 use ferrymq_deadletter::Alert;
-use ferrymq_message::origin_text;
+use ferrymq_operations::{Operations as _, origin_text};
 use ferrymq_types::{QueueName, ReasonCode, Timestamp};
 use serde::Serialize;
 
@@ -146,7 +146,7 @@ async fn alerts(invocation: &mut Invocation, check: bool) -> Result<(), Failure>
     mention_other_members(invocation, &connected).await;
     let raised = connected
         .client
-        .dlq()
+        .admin()
         .alerts(&connected.queue_manager())
         .await?;
     let documents: Vec<AlertDocument<'_>> = raised
@@ -272,7 +272,7 @@ pub(super) fn span(seconds: u64) -> String {
 
 pub(super) async fn all_groups(connected: &Connected) -> Result<Vec<DeadGroup>, Failure> {
     let queue_manager = connected.queue_manager();
-    Ok(connected.client.dlq().groups(&queue_manager).await?)
+    Ok(connected.client.admin().groups(&queue_manager).await?)
 }
 
 async fn list(invocation: &mut Invocation) -> Result<(), Failure> {

@@ -1,54 +1,10 @@
 //! How far a command reaches in a uniform cluster: one member, or with `--cluster` all of them.
 
-use std::collections::BTreeMap;
-
-use ferrymq_client::admin_wire::{MoveMessagesRequest, MoveMessagesResponse};
-use ferrymq_client::{Client, ClientError, ClusterMove, Responses};
+use ferrymq_operations::Members;
 use ferrymq_types::QueueName;
 
 use crate::commands::remainders::{others, remainders};
 use crate::invocation::{Connected, Invocation};
-
-/// The counts of a move on each member of a uniform cluster.
-pub(super) type Members = BTreeMap<String, MoveMessagesResponse>;
-
-/// A move that is under way.
-pub(super) enum Answers {
-    One(Responses<MoveMessagesResponse>),
-    Cluster(ClusterMove),
-}
-
-impl Answers {
-    /// With `cluster` it covers all members, and ends where those counts of a preview ended.
-    pub(super) async fn start(
-        client: &Client,
-        request: MoveMessagesRequest,
-        cluster: Option<&Members>,
-    ) -> Result<Self, ClientError> {
-        let dlq = client.dlq();
-        Ok(match cluster {
-            Some(previewed) => {
-                Self::Cluster(Box::pin(dlq.move_cluster_messages(request, previewed)).await?)
-            }
-            None => Self::One(Box::pin(dlq.move_messages(request)).await?),
-        })
-    }
-
-    pub(super) async fn next(&mut self) -> Result<Option<MoveMessagesResponse>, ClientError> {
-        match self {
-            Self::One(answers) => answers.next().await,
-            Self::Cluster(answers) => answers.next().await,
-        }
-    }
-
-    /// `None` for a move on one queue manager.
-    pub(super) fn members(&self) -> Option<Members> {
-        match self {
-            Self::One(_) => None,
-            Self::Cluster(answers) => Some(answers.members().clone()),
-        }
-    }
-}
 
 /// In a uniform cluster a message can fail on another member than the one where it was put.
 pub(crate) async fn mention_other_members(invocation: &Invocation, connected: &Connected) {

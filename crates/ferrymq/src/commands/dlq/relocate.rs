@@ -8,11 +8,14 @@ use ferrymq_client::admin_wire::{
     MoveExpiry, MoveFilter, MoveMessagesRequest, MoveMessagesResponse, move_messages_request::To,
 };
 use ferrymq_client::{CallError, Client, ClientError};
-use ferrymq_message::id_text;
+use ferrymq_operations::{
+    Members, MoveProgress, Operations as _, Reach, combined_selector, id_text,
+    skips_replaced_originals,
+};
 use ferrymq_types::{QueueName, ReasonCode, Timestamp};
 use serde::Serialize;
 
-use super::reach::{Answers, Members, mention_leftovers, mention_remainder};
+use super::reach::{mention_leftovers, mention_remainder};
 use super::{on_queue_manager, queue_manager_option};
 use crate::cli::{ExpiryChoice, MessageFilter, MoveOptions};
 use crate::failure::Failure;
@@ -52,18 +55,11 @@ impl MessageFilter {
             .cause
             .as_deref()
             .and_then(parse::unambiguous_cause_hash);
-        let (origin_queue, selector) = match (&self.origin, self.selector.clone()) {
-            (None, selector) => (None, selector),
-            (Some(Origin::Queue(queue)), selector) => (Some(queue.to_string()), selector),
-            (Some(Origin::Subscriber(own)), None) => (None, Some(own.clone())),
-            (Some(Origin::Subscriber(own)), Some(given)) => {
-                (None, Some(format!("({given}) AND {own}")))
-            }
+        let (origin_queue, subscriber) = match &self.origin {
+            None => (None, None),
+            Some(Origin::Queue(queue)) => (Some(queue.to_string()), None),
+            Some(Origin::Subscriber(own)) => (None, Some(own.clone())),
         };
-        let of_trace = self
-            .trace
-            .as_ref()
-            .map(|it| it.selector(selector.as_deref()));
         Ok(MoveFilter {
             message_id: self.id.clone(),
             correlation_id: self.correl.clone(),
@@ -74,7 +70,7 @@ impl MessageFilter {
             operation: self.operation.clone(),
             since_ms: since_ms?,
             until_ms: until_ms?,
-            selector: of_trace.or(selector),
+            selector: combined_selector(self.selector.clone(), subscriber, self.trace.as_ref()),
             contains: self.contains.clone().map(Bytes::from),
             ..MoveFilter::default()
         })
@@ -146,11 +142,8 @@ pub(crate) async fn relocate(
         To::Origin(_) | To::Target(_) | To::Forward(_) => "move",
     };
     let is_retry = matches!(to, To::Origin(_)) && !options.dry_run;
-    // An original that has been restored moves like any other message.
-    let is_removed = matches!(to, To::Back(_))
-        || queue.is_some_and(|queue| queue.as_str() == "SYSTEM.REMOVED.MESSAGES");
+
     let by_id = filter.id.is_some();
-    let takes_originals = by_id || !is_removed;
     let empties = filter.is_empty() && options.first.is_none() && !options.dry_run;
     let filter = filter.to_wire(now())?;
     let connected = invocation.connect(Retry::Yes).await?;
@@ -167,21 +160,19 @@ pub(crate) async fn relocate(
         keep_cycles: options.keep_cycles,
         ..MoveMessagesRequest::default()
     };
-    let mut members = options.cluster.then(Members::new);
+    let mut reach = Reach::new(options.cluster);
     if is_retry && !by_id {
         Box::pin(warn_of_bulk_retry(
             invocation,
             &connected.client,
             &request,
-            members.as_ref(),
+            &reach,
         ))
         .await?;
     }
     if asks || options.expect.is_some() {
-        let (preview, previewed) =
-            would_be_moved(invocation, &connected.client, &request, members.as_ref()).await?;
-        members = previewed;
-        let meant = preview.matched;
+        let preview = would_be_moved(invocation, &connected.client, &request, &reach).await?;
+        let meant = preview.counts.matched;
         if let Some(expected) = options.expect.filter(|expected| *expected != meant) {
             let text = format!(
                 "{}, but --expect is {expected}. Nothing was {verb}d.",
@@ -190,31 +181,29 @@ pub(crate) async fn relocate(
             return Err(Failure::Usage(text));
         }
         if asks {
-            let place = place(&connected, members.as_ref());
+            let place = place(&connected, options.cluster.then_some(&preview.members));
             confirm(invocation, &request.queue, &place, meant)?;
         }
-        // Messages that have arrived since were not confirmed.
-        request.filter.get_or_insert_default().last_position =
-            (!options.cluster).then_some(preview.last_position);
+        reach.limit_to(preview, &mut request);
     }
-    let mut last = MoveMessagesResponse::default();
+    let (mut last, mut members) = (MoveMessagesResponse::default(), Members::new());
     let mut progress = Progress::new(&invocation.output);
     let started = Instant::now();
     let may_wait = || options.wait.is_some_and(|wait| started.elapsed() < wait);
-    let start = || Answers::start(&connected.client, request.clone(), members.as_ref());
-    let mut answers = start().await?;
+    let admin = connected.client.admin();
+    let mut steps = admin.start_move(request.clone(), &reach).await?;
     let broken = loop {
-        match answers.next().await {
-            Ok(Some(answer)) => {
-                show(&mut progress, &answer, options.first);
-                last = answer;
+        match steps.next().await {
+            Ok(Some(step)) => {
+                (last, members) = (step.counts, step.members);
+                show(&mut progress, &last, options.first);
                 invocation.done = (!options.dry_run)
                     .then(|| format!("{} {verb}d", plural(last.moved, "message")));
             }
             Ok(None) if last.done && last.matched == 0 && last.skipped > 0 && may_wait() => {
                 tokio::time::sleep(LOCK_POLL_INTERVAL).await;
-                answers = start().await?;
-                last = MoveMessagesResponse::default();
+                steps = admin.start_move(request.clone(), &reach).await?;
+                (last, members) = Default::default();
             }
             Ok(None) if last.done => break None,
             Ok(None) => break Some(ClientError::UnexpectedAnswer),
@@ -222,10 +211,14 @@ pub(crate) async fn relocate(
         }
     };
     drop(progress);
-    if last.replaced > 0 {
-        invocation.output.remark(&if takes_originals {
-"warning: this includes the original of an edited message; if both versions are delivered, it is processed twice".to_owned()
-} else { format!("skipped {} originals of edited messages; `ferrymq dlq undo --id ID` restores one", last.replaced) });
+    let members = options.cluster.then_some(&members);
+    if last.replaced > 0 && skips_replaced_originals(&request) {
+        invocation.output.remark(&format!(
+            "skipped {} originals of edited messages; `ferrymq dlq undo --id ID` restores one",
+            last.replaced
+        ));
+    } else if last.replaced > 0 {
+        invocation.output.remark("warning: this includes the original of an edited message; if both versions are delivered, it is processed twice");
     }
     let is_complete = options.cluster || (by_id && last.matched > 0);
     let mentions_others = !is_complete && broken.is_none();
@@ -233,15 +226,15 @@ pub(crate) async fn relocate(
         invocation,
         &connected,
         &last,
-        answers.members().as_ref(),
+        members,
         verb,
         options.dry_run,
         broken,
     );
     if mentions_others {
         Box::pin(mention_remainder(invocation, &connected, queue)).await;
-    } else if empties && let Some((members, queue)) = answers.members().zip(queue) {
-        Box::pin(mention_leftovers(invocation, &connected, &members, queue)).await;
+    } else if empties && let Some((members, queue)) = members.zip(queue) {
+        Box::pin(mention_leftovers(invocation, &connected, members, queue)).await;
     }
     finished
 }
@@ -262,9 +255,9 @@ async fn warn_of_bulk_retry(
     invocation: &Invocation,
     client: &Client,
     request: &MoveMessagesRequest,
-    cluster: Option<&Members>,
+    reach: &Reach,
 ) -> Result<(), Failure> {
-    let jobs = client.dlq().jobs(&request.queue_manager).await?;
+    let jobs = client.admin().jobs(&request.queue_manager).await?;
     let last = jobs.iter().rfind(|job| {
         job.moved > 0 && (request.all_queues || QueueName::are_same(&job.queue, &request.queue))
     });
@@ -278,8 +271,8 @@ async fn warn_of_bulk_retry(
         limit: Some(BULK_RETRY_MIN + 1),
         ..request.clone()
     };
-    let (found, _) = would_be_moved(invocation, client, &sample, cluster).await?;
-    if found.moved > BULK_RETRY_MIN {
+    let found = would_be_moved(invocation, client, &sample, reach).await?;
+    if found.counts.moved > BULK_RETRY_MIN {
         invocation.output.remark(&format!("warning: retrying more than {BULK_RETRY_MIN} messages at once; `ferrymq dlq jobs plan QUEUE --canary 1,5,25` stops if they fail again"));
     }
     Ok(())
@@ -356,7 +349,7 @@ pub(super) fn summary(last: &MoveMessagesResponse, verb: &str, dry_run: bool) ->
     };
     let to = match last.targets.as_slice() {
         [] => String::new(),
-        [one] => format!(" to {}", ferrymq_message::queue_text(&one.queue)),
+        [one] => format!(" to {}", ferrymq_operations::queue_text(&one.queue)),
         several => format!(" to {} queues", several.len()),
     };
     format!(
@@ -381,21 +374,21 @@ pub(super) async fn would_be_moved(
     invocation: &Invocation,
     client: &Client,
     request: &MoveMessagesRequest,
-    cluster: Option<&Members>,
-) -> Result<(MoveMessagesResponse, Option<Members>), Failure> {
+    reach: &Reach,
+) -> Result<MoveProgress, Failure> {
     let request = MoveMessagesRequest {
         dry_run: true,
         ..request.clone()
     };
     let limit = request.limit;
     let mut progress = Progress::new(&invocation.output);
-    let mut answers = Answers::start(client, request, cluster).await?;
-    let mut last = MoveMessagesResponse::default();
-    while let Some(answer) = answers.next().await? {
-        show(&mut progress, &answer, limit);
-        last = answer;
+    let mut steps = client.admin().start_move(request, reach).await?;
+    let mut last = MoveProgress::default();
+    while let Some(step) = steps.next().await? {
+        show(&mut progress, &step.counts, limit);
+        last = step;
     }
-    Ok((last, answers.members()))
+    Ok(last)
 }
 
 /// Says what became of the messages, and why no more if the move broke off: what it had done stays done.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use ferrymq_client::admin_wire::{BrowseMessagesRequest, DisplayedObject};
 use ferrymq_mqsc::Command;
+use ferrymq_operations::Operations as _;
 use ferrymq_types::{MessageId, QueueName, ReasonCode, Timestamp};
 use serde::Serialize;
 use serde_json::{Map, Value};
@@ -202,7 +203,7 @@ async fn test(
         filter: Some(filter.to_wire(now())?),
         ..BrowseMessagesRequest::default()
     };
-    let mut found = connected.client.dlq().browse_messages(request).await?;
+    let mut found = connected.client.admin().stream(request).await?;
     let mut seen = 0_u64;
     // By rule and by what it does: how many, when first, and one of them.
     let mut rulings: BTreeMap<(String, String), (u64, u64, MessageId)> = BTreeMap::new();

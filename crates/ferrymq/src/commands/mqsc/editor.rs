@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use ferrymq_client::Client;
 use ferrymq_mqsc::{ScriptReader, complete, parse, without_secrets};
+use ferrymq_operations::Operations as _;
 use rustyline::completion::{Completer, Pair};
 use rustyline::error::ReadlineError;
 use rustyline::highlight::Highlighter;

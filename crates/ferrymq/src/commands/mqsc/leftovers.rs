@@ -6,6 +6,7 @@ use ferrymq_mqsc::{
     Answer, Remainder, RunningScript, Statement, Suspensions, UncheckedScript, definitions, parse,
     queue_to_empty, treated_as_stopped,
 };
+use ferrymq_operations::Operations as _;
 use ferrymq_types::{ChannelName, ReasonCode};
 
 use super::CommandDocument;

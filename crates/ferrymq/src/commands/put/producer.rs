@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ferrymq_client::{Connection, ConnectionError, InDoubt, Outcome, wire};
-use ferrymq_message::id_text;
+use ferrymq_operations::id_text;
 use ferrymq_types::ReasonCode;
 use futures::FutureExt as _;
 use serde::Serialize;

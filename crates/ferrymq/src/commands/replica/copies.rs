@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use ferrymq_client::Client;
-use ferrymq_client::admin_wire::{ReplicaSet, StoredCopy};
+use ferrymq_client::admin_wire::{ListCopiesRequest, ReplicaSet, StoredCopy};
+use ferrymq_operations::Transport as _;
 use futures::future::try_join_all;
 use serde_json::{Value, json};
 
@@ -19,8 +20,12 @@ pub(crate) struct Copies(BTreeMap<String, Vec<StoredCopy>>);
 impl Copies {
     pub(crate) async fn ask(client: &Client, sets: &[ReplicaSet]) -> Result<Self, Failure> {
         let calls = sets.iter().filter(|set| !set.quorum).map(|set| async move {
-            let copies = client.replication().copies(&set.queue_manager).await;
-            copies.map(|copies| (set.queue_manager.clone(), copies))
+            let request = ListCopiesRequest {
+                queue_manager: set.queue_manager.clone(),
+                this_node_only: false,
+            };
+            let listed = client.admin().call(request).await;
+            listed.map(|listed| (set.queue_manager.clone(), listed.copies))
         });
         Ok(Self(try_join_all(calls).await?.into_iter().collect()))
     }

@@ -6,6 +6,7 @@ use ferrymq_mqsc::{
     Rehearsal, Remainder, Restrictions, ScriptFailures, Statement, Suspensions, moves_to,
     queue_to_empty,
 };
+use ferrymq_operations::Operations as _;
 use ferrymq_types::ReasonCode;
 
 use super::stages::{NO_PLANS, Stage};

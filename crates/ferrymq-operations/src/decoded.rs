@@ -7,10 +7,10 @@ use ferrymq_amqp::message::{FORMAT_AMQP, body_as_json};
 use ferrymq_conversion::Representation;
 use ferrymq_proto::v1::property::Value;
 use ferrymq_proto::{admin_v1 as pb, convert, v1};
-use ferrymq_types::amqp::{Id, NATIVE_FACTS, jms_message_id};
+use ferrymq_types::amqp::{Id, jms_message_id};
 use ferrymq_types::{DeadLetter, DeadLetterHeader, MessageDescriptor, Timestamp};
 
-use crate::{InvalidValue, TRACE_PARENT, TraceId, id_text, is_shown, origin_text};
+use crate::{Facts, InvalidValue, TRACE_PARENT, TraceId, id_text, is_shown, origin_text};
 
 /// UTF-8, with little-endian numbers.
 const UTF8: Representation = Representation {
@@ -33,25 +33,17 @@ pub struct Message {
     pub size: u64,
     /// The failure that brought the message to its queue: as its queue manager recorded it, or else as the header tells it.
     pub death: Option<v1::Death>,
-    /// The topic string, if it failed on the queue of a managed subscription.
-    pub origin_topic: Option<String>,
-    /// The name of that subscription, if the application gave it one.
-    pub origin_subscription: Option<String>,
-    /// When a dead letter was to expire.
-    pub original_expiry: Option<Timestamp>,
+    /// What its failure record has no field for.
+    pub facts: Facts,
     /// The place on the queue; 0 for a message that was got.
     pub position: u64,
     /// What the dead-letter rules do with it next.
     pub ruling: Option<pb::Ruling>,
 }
 
-fn property<'a>(descriptor: &'a v1::MessageDescriptor, name: &str) -> Option<&'a Value> {
-    let found = descriptor.properties.iter().find(|it| it.name == name);
-    found?.value.as_ref()
-}
-
 fn text_property<'a>(descriptor: &'a v1::MessageDescriptor, name: &str) -> Option<&'a str> {
-    match property(descriptor, name) {
+    let found = descriptor.properties.iter().find(|it| it.name == name);
+    match &found?.value {
         Some(Value::String(text)) => Some(text),
         _ => None,
     }
@@ -62,13 +54,7 @@ impl Message {
     #[must_use]
     pub fn new(message: v1::Message) -> Self {
         let (mut descriptor, data) = (message.descriptor.unwrap_or_default(), message.data);
-        let [topic, subscription, expiry] = NATIVE_FACTS;
-        let [origin_topic, origin_subscription] =
-            [topic, subscription].map(|name| text_property(&descriptor, name).map(str::to_owned));
-        let original_expiry = match property(&descriptor, expiry) {
-            Some(Value::Int64(ms)) => u64::try_from(*ms).ok().map(Timestamp::from_millis),
-            _ => None,
-        };
+        let facts = Facts::read(&descriptor.properties);
         convert::remove_facts(&mut descriptor.properties);
         let outer = MessageDescriptor {
             format: descriptor.format.clone(),
@@ -92,9 +78,7 @@ impl Message {
         let recorded = descriptor.failure.as_ref().and_then(|f| f.current.clone());
         Self {
             death: recorded.or_else(told),
-            origin_topic,
-            origin_subscription,
-            original_expiry,
+            facts,
             descriptor,
             data,
             header,
@@ -152,8 +136,8 @@ impl Message {
         let queue = self.death.as_ref().map_or("", |death| &death.queue);
         origin_text(
             queue,
-            self.origin_topic.as_deref(),
-            self.origin_subscription.as_deref(),
+            self.facts.topic().as_deref(),
+            self.facts.subscription().as_deref(),
         )
     }
 
