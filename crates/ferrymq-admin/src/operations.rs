@@ -3,7 +3,7 @@
 //! The queue manager does the moving. Only the progress is kept here, in the memory of this node.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 

@@ -7,7 +7,7 @@ use ferrymq_client::{ClientError, ConnectionError};
 use ferrymq_types::ReasonCode;
 use serde::Serialize;
 
-use crate::output::printable;
+use crate::printable::printable;
 
 /// How the process ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -10,11 +10,11 @@ use ferrymq_types::{Timestamp, UnitOfWorkId};
 use tokio::time::Instant;
 
 use crate::cli::GlobalOptions;
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::context::{Destination, Environment, resolve};
 use crate::failure::Failure;
-use crate::output::{Output, printable, to_stderr};
-use crate::time_limit::TimeLimit;
+use crate::output::{Output, to_stderr};
+use crate::printable::printable;
+use crate::time_limit::{TIMEOUT_DEFAULT, TimeLimit};
 
 /// The pause before a closed port is tried again.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);

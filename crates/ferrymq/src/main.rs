@@ -12,6 +12,7 @@ mod message;
 mod network_threads;
 mod output;
 mod parse;
+mod printable;
 mod progress;
 mod signals;
 mod structure;
@@ -30,7 +31,7 @@ fn main() -> ExitCode {
         None => (std::env::args_os().collect(), None),
         Some(Ok(native)) => native,
         Some(Err(what)) => {
-            output::to_stderr(&output::printable_lines(&what));
+            output::to_stderr(&printable::printable_lines(&what));
             return ExitCode::from(Exit::Usage.code());
         }
     };
@@ -78,7 +79,7 @@ fn not_understood(error: &clap::Error) -> Exit {
     if error.use_stderr()
         && std::env::args_os().any(|word| word.to_string_lossy().contains(char::is_control))
     {
-        output::to_stderr(&output::printable_lines(&error.to_string()));
+        output::to_stderr(&printable::printable_lines(&error.to_string()));
         return Exit::Usage;
     }
     // Where nobody reads, nothing can be said about it either.

@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use crate::cli::{Color, Format, GlobalOptions};
 use crate::failure::Failure;
+use crate::printable::{printable, printable_lines};
 
 /// The answer (stdout) and the remarks (stderr) of a command.
 #[derive(Debug)]
@@ -171,17 +172,6 @@ impl Output {
 /// A line on stderr. Where nobody reads, nothing can be said about it either.
 pub(crate) fn to_stderr(text: &str) {
     drop(writeln!(io::stderr(), "{text}"));
-}
-
-/// Text from elsewhere on one line, without control characters that a terminal would obey.
-pub(crate) fn printable(text: &str) -> String {
-    let visible = |c: char| if c.is_control() { ' ' } else { c };
-    text.chars().map(visible).collect()
-}
-
-/// As [`printable`], keeping line breaks.
-pub(crate) fn printable_lines(text: &str) -> String {
-    text.lines().map(printable).collect::<Vec<_>>().join("\n")
 }
 
 /// JSON that says the same without the control characters that JSON leaves as they are: they are in its strings alone.

@@ -15,6 +15,9 @@ use time::format_description::well_known::Rfc3339;
 /// Source: IBM MQ, "Expiry (MQLONG)".
 const EXPIRY_TENTHS_MAX: u128 = 999_999_999;
 
+/// The header of a benchmark message: run (4), producer (4), its number (8), time (8), checksum (8).
+pub(crate) const BODY_LENGTH_MIN: usize = 32;
+
 /// Characters of a format name.
 const FORMAT_LENGTH_MAX: usize = 8;
 
@@ -39,12 +42,11 @@ pub(crate) fn byte_count(text: &str) -> Result<usize, String> {
 pub(crate) fn message_length(text: &str) -> Result<usize, String> {
     let length = byte_count(text)?;
     let longest = ferrymq_types::MESSAGE_LENGTH_MAX as usize;
-    if (crate::commands::bench::BODY_LENGTH_MIN..=longest).contains(&length) {
+    if (BODY_LENGTH_MIN..=longest).contains(&length) {
         Ok(length)
     } else {
         Err(format!(
-            "the message size must be {} to {longest} bytes",
-            crate::commands::bench::BODY_LENGTH_MIN
+            "the message size must be {BODY_LENGTH_MIN} to {longest} bytes"
         ))
     }
 }

@@ -6,6 +6,9 @@ use std::time::Duration;
 use ferrymq_transport::Activity;
 use tokio::time::{Instant, sleep_until};
 
+/// Time for a command unless `--timeout` says otherwise; how long a closed port is tried again at most.
+pub(crate) const TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
+
 #[derive(Debug, Clone, Copy)]
 enum End {
     At(Instant),

@@ -3,7 +3,6 @@
 use std::fs;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use ferrymq_client::admin_wire::RecoverFromCopyRequest;
 use ferrymq_operations::Transport as _;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::admin_v1::replication_server::{Replication, ReplicationServer};
@@ -111,7 +110,7 @@ async fn regression_a_recovery_discards_a_later_copy_only_when_told_to() {
         .unwrap_err();
     assert!(refusal.contains("node n3 has a later copy"), "{refusal}");
     let client = group.nodes.admin_client(2).await;
-    let request = RecoverFromCopyRequest {
+    let request = pb::RecoverFromCopyRequest {
         queue_manager: "QM1".into(),
         node: "n2".into(),
         discard_later_data: false,

@@ -1,4 +1,4 @@
-//! The order of the modules in `ferrymq-engine`, `ferrymq-qmgr` and `ferrymq-admin`: each uses only those before it, so they form no cycle.
+//! The order of the modules in the larger crates: each uses only those before it, so they form no cycle.
 
 use std::path::Path;
 
@@ -56,8 +56,88 @@ const ADMIN_ORDER: &[&str] = &[
     // HTTP.
     "guard",
     "prefix",
+    // The console: parts of pages.
+    "console/assets",
+    "console/params",
+    "console/transmission",
+    "console/ui",
+    "console/correlation",
+    "console/visit",
+    "console/access",
+    "console/actions",
+    "console/body",
+    "console/causes",
+    "console/connections",
+    "console/coverage",
+    "console/history",
+    "console/links",
+    "console/replicas",
+    "console/channel_map",
+    "console/queue_activity",
+    "console/page",
+    "console/middleware",
+    // Pages.
+    "console/applications",
+    "console/change_preview",
+    "console/clients",
+    "console/cluster",
+    "console/dead_letters",
+    "console/log",
+    "console/mqsc",
+    "console/security",
+    "console/settings",
+    "console/sign_in",
+    "console/system",
+    "console/audit",
+    "console/backups",
+    "console/rules",
+    "console/states",
+    "console/policies",
+    "console/queue",
+    "console/channels",
+    "console/compose",
+    "console/messages",
+    "console/objects",
+    "console/uniform",
+    "console/attention",
+    "console/find",
+    "console/message",
+    "console/operations",
+    "console/queues",
+    "console/edit",
+    "console/jobs",
+    "console/overview",
+    // Routes.
     "console",
     "rest",
+];
+
+const COMMAND_LINE: Ordered = Ordered {
+    sources: "crates/ferrymq/src",
+    order: COMMAND_LINE_ORDER,
+    ..RUNTIME
+};
+
+const COMMAND_LINE_ORDER: &[&str] = &[
+    "allocator",
+    "time_limit",
+    "printable",
+    "structure",
+    "message",
+    "parse",
+    "cli",
+    "failure",
+    "aliases",
+    "network_threads",
+    "signals",
+    "text_input",
+    "output",
+    "input",
+    "progress",
+    "context",
+    "invocation",
+    "commands",
+    "main",
 ];
 
 const RUNTIME_ORDER: &[&str] = &[
@@ -194,6 +274,7 @@ pub(super) fn check(root: &Path) -> Result<Vec<Finding>, Outcome> {
     let mut findings = check_crate(root, &ENGINE)?;
     findings.extend(check_crate(root, &RUNTIME)?);
     findings.extend(check_crate(root, &ADMIN)?);
+    findings.extend(check_crate(root, &COMMAND_LINE)?);
     Ok(findings)
 }
 
@@ -217,6 +298,7 @@ fn rank(order: &[&str], path: &[&str]) -> Option<usize> {
     let module = match path {
         ["handlers", "handler"] => "handlers".to_owned(),
         ["handlers", name, ..] => format!("handlers/{name}"),
+        ["console", name, ..] => format!("console/{name}"),
         [name, ..] => (*name).to_owned(),
         [] => return None,
     };
@@ -258,6 +340,10 @@ fn check_file(ordered: &Ordered, file: &str, text: &str) -> Vec<Finding> {
             let Some(target) = resolve(&module, path) else {
                 continue;
             };
+            // An enclosing module, as in `pub(in crate::console)`.
+            if module.starts_with(&target) {
+                continue;
+            }
             let advice = match rank(order, &target) {
                 Some(used) if used <= own => continue,
                 Some(_) => format!("`{path}` is above this module: {remedy}"),
@@ -353,6 +439,17 @@ mod tests {
                 check_file(&RUNTIME, "application/put.rs", text).len(),
                 count
             );
+        }
+    }
+
+    #[test]
+    fn a_console_page_uses_only_the_pages_before_it() {
+        for (text, count) in [
+            ("use super::links;", 0),
+            ("pub(in crate::console) fn show() {}", 0),
+            ("use super::jobs;", 1),
+        ] {
+            assert_eq!(check_file(&ADMIN, "console/queue.rs", text).len(), count);
         }
     }
 

@@ -2,9 +2,9 @@
 
 use ferrymq_authority::Permission;
 
-use super::Visit;
 use super::params::queue_url;
 use super::ui::{self, Html};
+use super::visit::Visit;
 
 impl Visit {
     /// Whether the user may list, read and export the queue's messages.

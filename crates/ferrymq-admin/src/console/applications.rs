@@ -2,9 +2,10 @@
 
 use ferrymq_mqsc::Command;
 
+use super::page::Page;
 use super::params::url;
 use super::ui::{self, Html, Table, Tone, cells};
-use super::{Page, Visit};
+use super::visit::Visit;
 use crate::error::Result;
 use crate::mqsc::Object;
 

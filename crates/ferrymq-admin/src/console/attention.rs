@@ -6,9 +6,14 @@ use std::collections::BTreeMap;
 use ferrymq_authority::Permission;
 use ferrymq_proto::admin_v1 as pb;
 
+use super::channels;
+use super::coverage;
+use super::dead_letters;
+use super::links;
 use super::params::{queue_url, url};
+use super::queue;
 use super::ui::{self, Html, Table, Tone, cells, format};
-use super::{Visit, channels, coverage, dead_letters, jobs, queue, queues};
+use super::visit::Visit;
 use crate::monitor::{Hold, Sample, Snapshot, is_managed, is_system};
 
 /// Problems shown, unless the user asks for more.
@@ -243,7 +248,7 @@ fn find(sample: &Sample) -> impl Iterator<Item = (Tone, Problem<'_>)> {
     let queues = queues
         .map(|(queue, _)| {
             (
-                queues::fill_tone(queue),
+                queue::fill_tone(queue),
                 Problem::Filling(queue, sample.subscription_of(&queue.name)),
             )
         })
@@ -336,7 +341,7 @@ fn describe(visit: &Visit, row: &Row<'_>) -> Description {
                     .button("Start channel", "start")
                     .into()
             } else {
-                ui::button(&channels::address(qmgr, &channel.name), "Diagnose")
+                ui::button(&links::channel(qmgr, &channel.name), "Diagnose")
             },
         },
         Problem::Filling(queue, subscription) => Description {
@@ -388,7 +393,7 @@ fn describe(visit: &Visit, row: &Row<'_>) -> Description {
             ),
             since_ms: job.started_ms,
             action: ui::button(
-                &jobs::address(qmgr, job.id),
+                &links::job(qmgr, job.id),
                 if visit.may(Permission::ManageDeadLetters) {
                     "Resume or cancel"
                 } else {
@@ -415,7 +420,7 @@ fn describe_alert(visit: &Visit, qmgr: &str, alert: &pb::Alert) -> Description {
         "held" => (
             "No backout or dead-letter queue accepts a failed message, or ORDERACT(HOLD) keeps it.",
             ui::button(
-                &super::states::address(qmgr, &alert.queue, "held"),
+                &links::messages_in_state(qmgr, &alert.queue, "held"),
                 "See why",
             )
             .only_if(visit.may_browse(qmgr, &alert.queue)),

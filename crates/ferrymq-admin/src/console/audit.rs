@@ -4,9 +4,10 @@ use axum::response::Redirect;
 use ferrymq_operations::Transport as _;
 use ferrymq_proto::admin_v1 as pb;
 
+use super::page::Page;
+use super::security;
 use super::ui::{self, Html, Table, Tone, cells, format};
-use super::visit::ROWS;
-use super::{Page, Visit, security};
+use super::visit::{ROWS, Visit};
 use crate::error::{Error, Result};
 
 pub(super) async fn list(visit: Visit) -> Result<Page> {

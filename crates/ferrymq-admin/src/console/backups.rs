@@ -8,9 +8,11 @@ use ferrymq_operations::{Operations as _, Transport as _};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::Timestamp;
 
+use super::page::Page;
 use super::params::url;
+use super::system;
 use super::ui::{self, Field, Html, Table, Tone, cells, format};
-use super::{Page, Visit, system};
+use super::visit::Visit;
 use crate::error::{Error, Result};
 use crate::runtime::now_ms;
 

@@ -2,8 +2,8 @@
 
 use ferrymq_operations::Message;
 
-use super::Visit;
 use super::ui::{self, Html, Tab, format};
+use super::visit::Visit;
 
 const HEX_BYTES_MAX: usize = 4096;
 /// Deeper nesting is not indented further, which bounds the output.

@@ -1,8 +1,8 @@
 //! The exact causes of the messages in a preview. A group ignores numbers, so it can hold different failures.
 
-use super::Visit;
 use super::params::Params;
 use super::ui::{self, Html, Table, Tone, cause, cells, format};
+use super::visit::Visit;
 use crate::operations::Operation;
 
 /// Empty unless the operation is a finished preview of messages that have failed.

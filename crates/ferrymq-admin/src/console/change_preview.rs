@@ -8,9 +8,10 @@ use ferrymq_operations::Transport as _;
 use ferrymq_proto::admin_v1 as pb;
 use futures::future::join_all;
 
+use super::page::Page;
 use super::params::queue_url;
 use super::ui::{self, Html, Table, Tone, cells, format, labelled};
-use super::{Page, Visit};
+use super::visit::Visit;
 use crate::error::Result;
 
 const SCAN_MS: u32 = 80;

@@ -7,7 +7,7 @@ use std::fmt;
 use askama::Template;
 use ferrymq_proto::admin_v1 as pb;
 
-use super::channels::{address, partner, sends, tone};
+use super::links;
 use super::ui::{Html, Tone, format};
 use crate::monitor::{Sample, Snapshot};
 
@@ -124,7 +124,7 @@ pub(super) fn render(
         Edge {
             name: &channel.name,
             ends: (from, to),
-            href: address(qmgr, &channel.name),
+            href: links::channel(qmgr, &channel.name),
             status,
             details,
             tone: tone(channel),
@@ -211,4 +211,34 @@ fn curve(
         arrow,
         places.into_iter().find(is_free).unwrap_or(places[0]),
     )
+}
+
+pub(super) fn tone(channel: &pb::ChannelSummary) -> Tone {
+    match channel.state.as_str() {
+        "RUNNING" => Tone::Good,
+        "INACTIVE" => Tone::Neutral,
+        "RETRYING" | "STOPPED" => Tone::Bad,
+        _ => Tone::Warn,
+    }
+}
+
+pub(super) fn sends(channel: &pb::ChannelSummary) -> bool {
+    !channel.transmission_queue.is_empty()
+}
+
+/// The queue manager at the other end. Before the channel has connected, that is the only one that defines the opposite end.
+pub(super) fn partner<'a>(snapshot: &'a Snapshot, channel: &'a pb::ChannelSummary) -> &'a str {
+    if !channel.partner.is_empty() {
+        return &channel.partner;
+    }
+    let mut candidates = snapshot.available().filter(|(_, sample)| {
+        sample
+            .channels
+            .iter()
+            .any(|other| other.name == channel.name && sends(other) != sends(channel))
+    });
+    match (candidates.next(), candidates.next()) {
+        (Some((qmgr, _)), None) => qmgr,
+        _ => &channel.connection_name,
+    }
 }

@@ -4,45 +4,16 @@ use axum::response::Redirect;
 use ferrymq_mqsc::Command;
 use ferrymq_proto::admin_v1 as pb;
 
+use super::channel_map::{self, partner, sends, tone};
+use super::coverage;
+use super::links;
+use super::page::Page;
 use super::params::{queue_url, url};
+use super::queue;
 use super::ui::{self, Field, Form, Html, Table, Tone, cells, labelled};
-use super::{Page, Visit, channel_map, coverage, queue};
+use super::visit::Visit;
 use crate::error::{Error, Result};
-use crate::monitor::{Hold, Sample, Snapshot};
-
-pub(super) fn address(qmgr: &str, channel: &str) -> String {
-    url("channels/channel", &[("qmgr", qmgr), ("name", channel)])
-}
-
-pub(super) fn tone(channel: &pb::ChannelSummary) -> Tone {
-    match channel.state.as_str() {
-        "RUNNING" => Tone::Good,
-        "INACTIVE" => Tone::Neutral,
-        "RETRYING" | "STOPPED" => Tone::Bad,
-        _ => Tone::Warn,
-    }
-}
-
-pub(super) fn sends(channel: &pb::ChannelSummary) -> bool {
-    !channel.transmission_queue.is_empty()
-}
-
-/// The queue manager at the other end. Before the channel has connected, that is the only one that defines the opposite end.
-pub(super) fn partner<'a>(snapshot: &'a Snapshot, channel: &'a pb::ChannelSummary) -> &'a str {
-    if !channel.partner.is_empty() {
-        return &channel.partner;
-    }
-    let mut candidates = snapshot.available().filter(|(_, sample)| {
-        sample
-            .channels
-            .iter()
-            .any(|other| other.name == channel.name && sends(other) != sends(channel))
-    });
-    match (candidates.next(), candidates.next()) {
-        (Some((qmgr, _)), None) => qmgr,
-        _ => &channel.connection_name,
-    }
-}
+use crate::monitor::{Hold, Sample};
 
 fn state(channel: &pb::ChannelSummary) -> Html {
     ui::row(
@@ -119,7 +90,7 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
                 .unwrap_or("any partner")
         );
         cells![
-            ui::link(&address(qmgr, &channel.name), &channel.name) + ui::detail(direction),
+            ui::link(&links::channel(qmgr, &channel.name), &channel.name) + ui::detail(direction),
             state(channel),
             sends(channel).then(|| sample.depth_of(&channel.transmission_queue)),
             channel.messages,
@@ -292,7 +263,7 @@ pub(super) async fn control(visit: Visit) -> Result<Redirect> {
     };
     let next = match visit.params.text("from") {
         page @ ("" | "channels") => url(page, &[]),
-        _ => address(visit.qmgr(), name),
+        _ => links::channel(visit.qmgr(), name),
     };
     visit.execute(command, &next).await
 }

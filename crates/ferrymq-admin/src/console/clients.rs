@@ -5,9 +5,10 @@ use ferrymq_mqsc::Command;
 use ferrymq_proto::v1;
 
 use super::connections::Details;
+use super::page::Page;
 use super::params::queue_url;
 use super::ui::{self, Html, Table, cells};
-use super::{Page, Visit};
+use super::visit::Visit;
 use crate::client::{call, messaging};
 use crate::download::download;
 use crate::error::Result;

@@ -4,8 +4,10 @@ use axum::response::Redirect;
 use ferrymq_authority::Permission;
 use ferrymq_operations::Operations as _;
 
+use super::page::Page;
+use super::replicas;
 use super::ui::{self, Html, Table, Tone, cells, labelled};
-use super::{Page, Visit, replicas};
+use super::visit::Visit;
 use crate::error::{Error, Result};
 
 pub(super) async fn show(visit: Visit) -> Result<Page> {

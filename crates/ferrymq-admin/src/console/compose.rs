@@ -6,9 +6,12 @@ use ferrymq_operations::parse_assignment;
 use ferrymq_proto::{properties_to_wire, v1};
 use ferrymq_types::{ATTRIBUTE_MAX, MessageDescriptor, PRIORITY_MAX, Properties};
 
+use super::correlation;
+use super::page::Page;
 use super::params::{Params, queue_url};
+use super::queue;
 use super::ui::{self, Field};
-use super::{Page, Visit, correlation, queue, queues};
+use super::visit::Visit;
 use crate::error::{Error, Result};
 use crate::put_once;
 
@@ -20,7 +23,7 @@ const PERSISTENCES: [(&str, &str); 3] = [
 
 async fn is_local(visit: &Visit, name: &str) -> Result<bool> {
     let found = visit.client().queue(visit.qmgr(), name).await?;
-    Ok(found.as_ref().is_some_and(queues::holds_messages))
+    Ok(found.as_ref().is_some_and(queue::holds_messages))
 }
 
 pub(super) async fn show(visit: Visit) -> Result<Page> {

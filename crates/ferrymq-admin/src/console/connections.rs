@@ -3,8 +3,8 @@
 use ferrymq_operations::Transport as _;
 use ferrymq_proto::admin_v1 as pb;
 
-use super::Visit;
 use super::ui::{self, Html, Tone, format};
+use super::visit::Visit;
 use crate::error::Result;
 
 /// An error if the queue manager did not report them.

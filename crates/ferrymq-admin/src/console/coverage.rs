@@ -1,7 +1,7 @@
 //! Says where a page's figures are partial or out of date.
 
-use super::Visit;
 use super::ui::{self, Html, Tone, format};
+use super::visit::Visit;
 use crate::monitor::Snapshot;
 use crate::runtime::now_ms;
 

@@ -8,27 +8,20 @@ use ferrymq_operations::{REMOVED_QUEUE, origin_text};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::ReasonCode;
 
+use super::actions;
+use super::coverage;
+use super::history;
+use super::links;
+use super::page::Page;
 use super::params::{Params, queue_url};
 use super::ui::{self, Form, Html, Table, Tone, cells, chart, format};
-use super::{Page, Visit, coverage, operations, overview, queue};
+use super::visit::Visit;
 use crate::error::Result;
 use crate::monitor::{Metric, Snapshot};
 
 /// A failure within the last minute suggests that its cause is not fixed yet.
 pub(super) fn is_still_failing(group: &pb::DeadGroup) -> bool {
     crate::runtime::now_ms().saturating_sub(group.newest_ms) < 60_000
-}
-
-pub(super) fn tabs(visit: &Visit) -> Html {
-    visit.tabs(
-        &[
-            ("dead-letters", "Groups"),
-            ("dead-letters/poison", "Poison"),
-            ("dead-letters/jobs", "Jobs"),
-            ("dead-letters/log", "Log"),
-        ],
-        &["qmgr"],
-    )
 }
 
 pub(super) async fn groups(visit: Visit) -> Result<Page> {
@@ -113,14 +106,14 @@ async fn list(visit: &Visit, kind: Option<&str>, noun: &str, advice: &str) -> Re
         .field(visit.field("search", "Queue or cause"))
         .button("Filter", "");
     let history = (kind.is_none() && search.is_empty()).then(|| {
-        overview::history(
+        history::card(
             visit,
             &snapshot,
             "Dead letters over time",
             &Metric::DeadLetters,
         )
     });
-    let body = tabs(visit)
+    let body = links::dead_letter_tabs(visit)
         + unattended(&alerts)
         + filter
         + ui::card_with(&title, discarded + pager, table)
@@ -305,7 +298,7 @@ fn selection(qmgr: &str, group: &pb::DeadGroup) -> Params {
 fn actions(visit: &Visit, selection: &Params, suffix: &str) -> Option<Form> {
     let may_manage = visit.may_manage(selection.text("qmgr"), selection.text("queue"));
     (may_manage && selection.has("cause")).then(|| {
-        operations::form(visit, selection)
+        actions::form(visit, selection)
             .primary(&format!("Retry{suffix}"), "retry")
             .danger(&format!("Discard{suffix}"), "discard")
     })
@@ -348,30 +341,6 @@ fn group_row(visit: &Visit, qmgr: &str, group: &pb::DeadGroup, is_instance: bool
         last_failure(group),
         actions,
     ]
-}
-
-/// The frame of a message list: that of a group if the list is one, or else that of its queue.
-pub(super) fn group_page(visit: &Visit, name: &str, body: Html) -> Page {
-    let Ok(hash) = u64::from_str_radix(visit.params.text("cause"), 16) else {
-        return queue::page(visit, name, body);
-    };
-    let snapshot = visit.app.monitor.snapshot();
-    let title = if let Some(text) = visit.params.get("text") {
-        format!("Causes that contain {}", format::shorten(text, 120))
-    } else if let Some(text) = snapshot.cause(visit.qmgr(), hash) {
-        let reason = visit.params.text("reason").parse().unwrap_or(0);
-        ui::cause::headline(cause_or_meaning(&cause_label(text), reason), 120)
-    } else {
-        "Dead-letter group".to_owned()
-    };
-    let queue = ui::link(&queue_url("queues/status", visit.qmgr(), name), name);
-    let place = ui::note(Html::from("Dead letters on ") + queue + format!(" of {}", visit.qmgr()));
-    Page::new(title, place + body).under(&visit.url("dead-letters"), "Dead letters")
-}
-
-/// The end of an id, which is the part that differs between the messages of a queue manager.
-pub(super) fn short_id(id: &str) -> Html {
-    ui::mono(&format!("…{}", &id[id.len().saturating_sub(10)..]))
 }
 
 #[cfg(test)]

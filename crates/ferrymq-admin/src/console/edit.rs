@@ -10,14 +10,14 @@ use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::DeadLetterHeader;
 use similar::{ChangeTag, TextDiff};
 
+use super::message;
+use super::page::Page;
 use super::params::{Params, queue_url};
 use super::ui::{self, Field, Html, Tone, format};
-use super::{Page, Visit, message};
+use super::visit::Visit;
 use crate::error::{Error, Result};
 use crate::operations::UNDO_SECONDS;
 
-/// The longest body that the console edits.
-pub(super) const BYTES_MAX: u32 = 256 * 1024;
 /// After this the diff is still correct, but no longer minimal.
 const DIFF_TIMEOUT: std::time::Duration = std::time::Duration::from_millis(100);
 
@@ -69,13 +69,13 @@ async fn original(visit: &Visit) -> Result<Message> {
         visit,
         u32::try_from(DeadLetterHeader::LENGTH)
             .ok()
-            .map(|header| header + BYTES_MAX),
+            .map(|header| header + message::EDIT_BYTES_MAX),
     )
     .await?;
     if message.is_truncated() {
         return Err(Error::invalid(format!(
             "the console edits bodies up to {}; use `ferrymq dlq edit {}`",
-            format::bytes(BYTES_MAX.into()),
+            format::bytes(message::EDIT_BYTES_MAX.into()),
             message.id()
         )));
     }

@@ -9,14 +9,17 @@ use ferrymq_operations::{Operations as _, REMOVED_QUEUE, TraceId, parse_full_id}
 use ferrymq_proto::admin_v1 as pb;
 use futures::future::{join_all, try_join};
 
+use super::correlation;
+use super::links;
+use super::messages;
+use super::page::Page;
 use super::params::{queue_url, url};
+use super::states;
 use super::ui::{self, Html, Table, Tone, cells, format};
-use super::visit::ROWS;
-use super::{Page, Visit, correlation, dead_letters, messages, states};
+use super::visit::{ROWS, Visit};
 use crate::error::{Error, Result};
 use crate::listing::Queued;
 
-const PAGE: &str = "queues/find";
 /// A queue manager that takes longer is reported as not searched.
 const ANSWER_TIME: Duration = Duration::from_secs(5);
 
@@ -32,11 +35,6 @@ impl Wanted {
             .map(Self::Trace)
             .or_else(|_| correlation::parse(text).map(Self::Id))
     }
-}
-
-/// A link to the search for `id`, or to its form, if the user may read any message.
-pub(super) fn button(visit: &Visit, id: &str, label: &str) -> Html {
-    ui::button(&url(PAGE, &[("id", id)]), label).only_if(visit.may(Permission::ReadDeadLetters))
 }
 
 pub(super) async fn show(visit: Visit) -> Result<Page> {
@@ -189,7 +187,7 @@ fn row(qmgr: &str, queued: &Queued) -> [Html; 6] {
     cells![
         ui::link(
             &url("queues/message", &place),
-            dead_letters::short_id(&message.id())
+            links::short_id(&message.id())
         ),
         ui::link(
             &queue_url("queues/messages", qmgr, &queued.queue),

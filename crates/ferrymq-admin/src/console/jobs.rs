@@ -7,29 +7,13 @@ use ferrymq_authority::Permission;
 use ferrymq_operations::Operations as _;
 use ferrymq_proto::admin_v1 as pb;
 
-use super::params::url;
-use super::ui::{self, Form, Html, Table, Tone, cells, labelled};
-use super::{Page, Visit, dead_letters, operations};
+use super::links;
+use super::operations;
+use super::page::Page;
+use super::ui::{self, Form, Table, Tone, cells, labelled};
+use super::visit::Visit;
 use crate::client::job_control;
 use crate::error::Result;
-
-pub(super) fn address(qmgr: &str, id: u32) -> String {
-    url(
-        "dead-letters/job",
-        &[("qmgr", qmgr), ("id", &id.to_string())],
-    )
-}
-
-pub(super) fn state_badge(state: &str) -> Html {
-    let tone = match state {
-        "done" | "undone" => Tone::Good,
-        "running" | "watching" | "undoing" => Tone::Info,
-        "stopped" | "failed" => Tone::Bad,
-        "paused" => Tone::Warn,
-        _ => Tone::Neutral,
-    };
-    ui::badge(tone, state)
-}
 
 fn title(job: &pb::Job) -> String {
     format!(
@@ -52,13 +36,13 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
         .filter(|(qmgr, _)| visit.includes(qmgr))
     {
         for job in &sample.jobs {
-            let link = ui::link(&address(qmgr, job.id), title(job));
+            let link = ui::link(&links::job(qmgr, job.id), title(job));
             rows.push((
                 job.created_ms,
                 cells![
                     link,
                     qmgr,
-                    state_badge(&job.state),
+                    operations::state_badge(&job.state),
                     job.moved,
                     job.died,
                     &job.who,
@@ -71,15 +55,15 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
         let (covered, progress) = (operation.queue_managers(), operation.progress());
         if covered.iter().any(|qmgr| visit.includes(qmgr)) {
             let link = ui::link(
-                &operations::address(&operation),
-                operations::title(&operation, "messages"),
+                &links::operation(&operation),
+                links::operation_title(&operation, "messages"),
             );
             rows.push((
                 operation.started_ms,
                 cells![
                     link,
                     covered.join(", "),
-                    state_badge(progress.state.name()),
+                    operations::state_badge(progress.state.name()),
                     progress.counts.moved,
                     "",
                     &operation.user,
@@ -112,7 +96,7 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
         );
     Ok(Page::new(
         "Dead letters",
-        dead_letters::tabs(&visit) + ui::card_with("Jobs", pager, table),
+        links::dead_letter_tabs(&visit) + ui::card_with("Jobs", pager, table),
     )
     .action(visit.qmgr_filter())
     .live())
@@ -173,7 +157,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
         ),
         ("Ended", ui::time(job.ended_ms)),
     ]);
-    let actions = state_badge(&job.state)
+    let actions = operations::state_badge(&job.state)
         + visit
             .may(Permission::ManageDeadLetters)
             .then(|| controls(&visit, &job, settled));
@@ -213,5 +197,5 @@ pub(super) async fn control(visit: Visit) -> Result<Redirect> {
         )
         .await?;
     visit.app.monitor.resample(visit.qmgr()).await;
-    Ok(Redirect::to(&address(visit.qmgr(), job.id)))
+    Ok(Redirect::to(&links::job(visit.qmgr(), job.id)))
 }

@@ -12,10 +12,12 @@ use futures::future::join_all;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
+use super::actions;
+use super::links;
+use super::page::Page;
 use super::params::Params;
 use super::ui::{self, Form, Html, Table, Tone, cause, cells, format};
-use super::visit::ROWS;
-use super::{Page, Visit, dead_letters, operations};
+use super::visit::{ROWS, Visit};
 use crate::documents::LogEntry;
 use crate::download::download;
 use crate::error::{Error, Result};
@@ -183,7 +185,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
         );
     let title = format!("Message log of {place}");
     let card = ui::card_with(&title, export.only_if(!entries.is_empty()) + older, table);
-    let body = dead_letters::tabs(&visit) + missing + filter_bar(&visit) + card;
+    let body = links::dead_letter_tabs(&visit) + missing + filter_bar(&visit) + card;
     Ok(Page::new("Dead letters", body).action(switch))
 }
 
@@ -233,9 +235,8 @@ fn row(
         Html::from(from) + ui::detail(format!("to {to}")).only_if(!to.is_empty()),
         Html::from(detail) + ui::detail(ui::reason(entry.reason_code)),
         &entry.who,
-        ui::link(&history.url(&visit.page), dead_letters::short_id(&id)),
-        operations::undo_button(visit, qmgr, &entry.operation, member.is_some())
-            .only_if(offers_undo),
+        ui::link(&history.url(&visit.page), links::short_id(&id)),
+        actions::undo_button(visit, qmgr, &entry.operation, member.is_some()).only_if(offers_undo),
     ]
 }
 

@@ -4,18 +4,25 @@ use axum::response::Response;
 use ferrymq_operations::{FactValue, Message, property_text, queue_text};
 use ferrymq_proto::{admin_v1 as pb, v1};
 
-use super::operations::Offer;
+use super::actions::{self, Offer};
+use super::body;
+use super::correlation;
+use super::dead_letters;
+use super::links;
+use super::messages;
+use super::page::Page;
 use super::params::{Params, url};
+use super::states;
+use super::transmission;
 use super::ui::{self, Html, Table, Tone, cause, cells, format, labelled};
-use super::{
-    Page, Visit, body, correlation, dead_letters, edit, find, messages, operations, states,
-    transmission,
-};
+use super::visit::Visit;
 use crate::download::download_message;
 use crate::error::Result;
 use crate::listing::Queued;
 
 const PREVIEW_BYTES: u32 = 64 * 1024;
+/// The longest body that the console edits.
+pub(super) const EDIT_BYTES_MAX: u32 = 256 * 1024;
 
 /// The parameters that identify the message of this page.
 pub(super) fn place(visit: &Visit) -> Params {
@@ -69,7 +76,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
         + ui::card("Properties", properties);
     let related = message
         .correlation_id()
-        .map(|id| find::button(&visit, &id, "Find related messages"));
+        .map(|id| links::find_button(&visit, &id, "Find related messages"));
     let right = history(&visit, &message, &record)
         + ui::card_with("Descriptor", related, descriptor(&message));
     let destination = destination.map(|name| {
@@ -114,7 +121,7 @@ fn actions(visit: &Visit, queued: &Queued) -> Html {
     let can_edit = message.death.is_some()
         && record.is_none_or(|record| record.removed.is_none())
         && !queued.is_replaced()
-        && message.size <= edit::BYTES_MAX.into()
+        && message.size <= EDIT_BYTES_MAX.into()
         && visit.may_manage(visit.qmgr(), &queued.queue);
     let offer = Offer {
         retry: message.death.is_some(),
@@ -122,7 +129,7 @@ fn actions(visit: &Visit, queued: &Queued) -> Html {
         is_replaced: queued.is_replaced(),
     };
     ui::button(&place.url("queues/edit"), "Edit and retry").only_if(can_edit)
-        + operations::offered(visit, &place.with("id", message.id()), offer, "")
+        + actions::offered(visit, &place.with("id", message.id()), offer, "")
 }
 
 fn failure(message: &Message, death: &v1::Death) -> Html {

@@ -1,15 +1,22 @@
 //! Browsing and filtering the messages of a queue.
 
 use axum::response::{IntoResponse, Redirect, Response};
+use ferrymq_deadletter::cause_label;
 use ferrymq_operations::Message;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::Subscriber;
 
-use super::operations::Offer;
-use super::params::Params;
+use super::actions::{self, Offer};
+use super::correlation;
+use super::dead_letters;
+use super::links;
+use super::page::Page;
+use super::params::{Params, queue_url};
+use super::queue;
+use super::states;
+use super::transmission;
 use super::ui::{self, Field, Form, Html, Table, Tone, cells, format};
-use super::visit::ROWS;
-use super::{Page, Visit, correlation, dead_letters, operations, states, transmission};
+use super::visit::{ROWS, Visit};
 use crate::error::{Error, Result};
 use crate::export::Export;
 use crate::listing::{Queued, QueuedPage};
@@ -82,7 +89,7 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
     )
     .only_if(visit.params.text("state") == "held");
     let body = Html::from(filter_bar(&visit)) + held + results;
-    Ok(dead_letters::group_page(&visit, name, body))
+    Ok(group_page(&visit, name, body))
 }
 
 /// Leads to the message before or after a position. If none is found, the list says why.
@@ -144,7 +151,7 @@ pub(super) async fn export(visit: Visit) -> Result<Response> {
     let choices = ui::button(&visit.params.url(&visit.page), "Try again")
         + ui::button(&visit.url_with("incomplete", "yes"), "Export the others")
         + ui::button(
-            &states::address(qmgr, queue, "locked"),
+            &links::messages_in_state(qmgr, queue, "locked"),
             "Show locked messages",
         );
     let page = Page::new("Incomplete export", warning + ui::row(choices));
@@ -293,7 +300,7 @@ fn results(visit: &Visit, page: &QueuedPage) -> Html {
     };
     let select_all = Field::checkbox("select_all", "Select all on this page", false);
     let ticked = view.only(&["qmgr", "queue"]).with("selected", "yes");
-    let selected = operations::offered(visit, &ticked, offer, " selected")
+    let selected = actions::offered(visit, &ticked, offer, " selected")
         .selecting(Html::from(select_all) + table)
         .beside(ui::row(pager(visit, page)));
     let suffix = if is_filtered(visit) {
@@ -301,7 +308,7 @@ fn results(visit: &Visit, page: &QueuedPage) -> Html {
     } else {
         " all"
     };
-    let all = operations::buttons(visit, &view.without(&["order"]), offer.retry, suffix);
+    let all = actions::buttons(visit, &view.without(&["order"]), offer.retry, suffix);
     let all = Html::from(all).only_if(!visit.params.has("state"));
     skipped + ui::card_with("Messages", all, selected)
 }
@@ -312,10 +319,7 @@ fn row(view: &Params, queued: &Queued) -> [Html; 7] {
     let correlated = correlation::text(&inner).map(ui::detail);
     cells![
         ui::selector(message.position),
-        ui::link(
-            &address(view, message),
-            dead_letters::short_id(&message.id())
-        ) + correlated,
+        ui::link(&address(view, message), links::short_id(&message.id())) + correlated,
         states::cell(queued),
         time(message),
         excerpt(message),
@@ -338,4 +342,26 @@ pub(super) fn excerpt(message: &Message) -> Html {
         |text| ui::mono(&format::shorten(&text, 64)),
     );
     body + destination.map(|destination| ui::detail(format!("to {destination}")))
+}
+
+/// The frame of a message list: that of a group if the list is one, or else that of its queue.
+fn group_page(visit: &Visit, name: &str, body: Html) -> Page {
+    let Ok(hash) = u64::from_str_radix(visit.params.text("cause"), 16) else {
+        return queue::page(visit, name, body);
+    };
+    let snapshot = visit.app.monitor.snapshot();
+    let title = if let Some(text) = visit.params.get("text") {
+        format!("Causes that contain {}", format::shorten(text, 120))
+    } else if let Some(text) = snapshot.cause(visit.qmgr(), hash) {
+        let reason = visit.params.text("reason").parse().unwrap_or(0);
+        ui::cause::headline(
+            dead_letters::cause_or_meaning(&cause_label(text), reason),
+            120,
+        )
+    } else {
+        "Dead-letter group".to_owned()
+    };
+    let queue = ui::link(&queue_url("queues/status", visit.qmgr(), name), name);
+    let place = ui::note(Html::from("Dead letters on ") + queue + format!(" of {}", visit.qmgr()));
+    Page::new(title, place + body).under(&visit.url("dead-letters"), "Dead letters")
 }

@@ -1,6 +1,7 @@
 //! The web console: server-rendered pages that htmx keeps up to date.
 
 mod access;
+mod actions;
 mod applications;
 mod assets;
 mod attention;
@@ -20,15 +21,18 @@ mod coverage;
 mod dead_letters;
 mod edit;
 mod find;
+mod history;
 mod jobs;
+mod links;
 mod log;
 mod message;
 mod messages;
+mod middleware;
 mod mqsc;
 mod objects;
 mod operations;
 mod overview;
-mod page;
+pub(crate) mod page;
 mod params;
 mod policies;
 mod queue;
@@ -59,7 +63,6 @@ use futures::StreamExt as _;
 use crate::app::App;
 use crate::error::Error;
 use crate::monitor::LIVE_INTERVAL;
-pub(crate) use page::Page;
 use visit::Visit;
 
 pub(crate) fn routes(app: &Arc<App>) -> Router {
@@ -147,7 +150,7 @@ pub(crate) fn routes(app: &Arc<App>) -> Router {
         .fold(Router::new(), |router, (page, handler)| {
             router.route(&format!("/console/{page}"), handler)
         })
-        .route_layer(from_fn_with_state(Arc::clone(app), visit::serve))
+        .route_layer(from_fn_with_state(Arc::clone(app), middleware::serve))
         .route("/console/sign-in", get(sign_in::show).post(sign_in::submit))
         .route("/console/assets/{name}", get(assets::serve))
         .route("/console", home.clone())

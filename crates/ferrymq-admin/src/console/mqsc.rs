@@ -3,8 +3,9 @@
 use ferrymq_mqsc::{ScriptReader, without_secrets};
 use ferrymq_operations::Operations as _;
 
+use super::page::Page;
 use super::ui::{self, Field, Html, Tone};
-use super::{Page, Visit};
+use super::visit::Visit;
 use crate::error::{Error, Result};
 
 const COMMANDS_MAX: usize = 200;

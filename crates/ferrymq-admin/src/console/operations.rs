@@ -2,96 +2,21 @@
 
 use axum::response::Redirect;
 use ferrymq_authority::Permission;
-use ferrymq_operations::{MoveProgress, REMOVED_QUEUE, Reach, skips_replaced_originals};
+use ferrymq_operations::{Members, MoveProgress, REMOVED_QUEUE, Reach, skips_replaced_originals};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::admin_v1::move_messages_request::To;
 
-use super::params::{Params, queue_url, url};
-use super::ui::{self, Field, Form, Html, Tone, format, labelled};
-use super::{Page, Visit, causes, dead_letters, jobs, messages, uniform};
+use super::actions;
+use super::causes;
+use super::dead_letters;
+use super::links;
+use super::messages;
+use super::page::Page;
+use super::params::queue_url;
+use super::ui::{self, Field, Form, Html, Table, Tone, cells, format, labelled};
+use super::visit::Visit;
 use crate::error::{Error, Result};
 use crate::operations::{Operation, Progress, State, UNDO_SECONDS, job_request, undo_request};
-
-const PREVIEW: &str = "dead-letters/preview";
-const OPERATION: &str = "dead-letters/operation";
-
-pub(super) fn address(operation: &Operation) -> String {
-    url(OPERATION, &[("id", &operation.id)])
-}
-
-/// A form that previews an action on the selected messages. With the parameter `cluster` it covers every member.
-pub(super) fn form(visit: &Visit, selection: &Params) -> Form {
-    visit
-        .form(PREVIEW, selection.text("qmgr"))
-        .hidden(selection.without(&["qmgr"]).pairs())
-}
-
-/// Which actions suit the selected messages.
-#[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Offer {
-    /// Some are dead letters.
-    pub(super) retry: bool,
-    /// Some are delayed, scheduled or held.
-    pub(super) deliver: bool,
-    /// It is the original of an edited message.
-    pub(super) is_replaced: bool,
-}
-
-/// The actions that the user's roles allow. `suffix` completes each label.
-pub(super) fn buttons(
-    visit: &Visit,
-    selection: &Params,
-    are_dead_letters: bool,
-    suffix: &str,
-) -> Form {
-    let offer = Offer {
-        retry: are_dead_letters,
-        ..Offer::default()
-    };
-    offered(visit, selection, offer, suffix)
-}
-
-/// As [`buttons`], for messages whose states are known.
-pub(super) fn offered(visit: &Visit, selection: &Params, offer: Offer, suffix: &str) -> Form {
-    let (qmgr, queue) = (selection.text("qmgr"), selection.text("queue"));
-    let label = |verb: &str| format!("{verb}{suffix}");
-    let send = |form: Form, verb: &str, action| {
-        if offer.is_replaced {
-            form.danger(&format!("{verb} anyway"), action)
-        } else {
-            form.primary(&label(verb), action)
-        }
-    };
-    let mut form = form(visit, selection);
-    let may_manage = visit.may_manage(qmgr, queue);
-    if may_manage && queue == REMOVED_QUEUE {
-        form = send(form, "Restore", "restore");
-    } else if may_manage {
-        if offer.retry {
-            form = send(form, "Retry", "retry");
-        } else if offer.deliver {
-            form = form.primary(&format!("Deliver{suffix} now"), "retry");
-        }
-        form = form.button(&label("Move"), "move");
-    }
-    if visit.may_browse(qmgr, queue) {
-        form = form.button(&label("Export"), "export");
-    }
-    if may_manage {
-        form.danger(&label("Discard"), "discard")
-    } else {
-        form
-    }
-}
-
-pub(super) fn undo_button(visit: &Visit, qmgr: &str, undo_id: &str, covers_cluster: bool) -> Html {
-    let form = visit
-        .form(PREVIEW, qmgr)
-        .hidden([("operation", undo_id)])
-        .hidden(covers_cluster.then_some(("cluster", "yes")))
-        .button("Undo", "undo");
-    Html::from(form).only_if(!undo_id.is_empty() && visit.may(Permission::ManageDeadLetters))
-}
 
 /// Starts a dry run.
 pub(super) async fn preview(visit: Visit) -> Result<Redirect> {
@@ -135,7 +60,7 @@ async fn start_preview(
         reach,
     )
     .await?;
-    Ok(Redirect::to(&address(&preview)))
+    Ok(Redirect::to(&links::operation(&preview)))
 }
 
 fn request(visit: &Visit, to: To) -> Result<pb::MoveMessagesRequest> {
@@ -151,7 +76,7 @@ fn request(visit: &Visit, to: To) -> Result<pb::MoveMessagesRequest> {
 pub(super) async fn choose_target(visit: Visit) -> Result<Page> {
     visit.session.user.require(Permission::ManageDeadLetters)?;
     let queue = visit.params.required("queue")?;
-    let form = form(&visit, &visit.params.without(&["action", "target"]))
+    let form = actions::form(&visit, &visit.params.without(&["action", "target"]))
         .field(Field::new("target", "Target queue", "").required())
         .primary("Preview", "move");
     let body = ui::card(
@@ -171,7 +96,7 @@ pub(super) async fn control(visit: Visit) -> Result<Redirect> {
     match visit.params.text("action") {
         "cancel" => {
             operation.cancel();
-            Ok(Redirect::to(&address(&operation)))
+            Ok(Redirect::to(&links::operation(&operation)))
         }
         "widen" => start_preview(&visit, operation.request.clone(), Reach::new(true)).await,
         // A preview is confirmed once, even from two browser tabs.
@@ -235,32 +160,11 @@ async fn confirm(visit: &Visit, preview: &Operation) -> Result<String> {
             .monitor
             .resample(&preview.request.queue_manager)
             .await;
-        return Ok(jobs::address(&preview.request.queue_manager, job.id));
+        return Ok(links::job(&preview.request.queue_manager, job.id));
     }
-    Ok(address(
+    Ok(links::operation(
         &*Operation::start(&visit.app.operations, &visit.session.user, request, reach).await?,
     ))
-}
-
-/// Such as "Retry 12 messages from DLQ.ORDERS".
-pub(super) fn title(operation: &Operation, messages: &str) -> String {
-    if delivers_now(operation) {
-        return format!("Deliver {messages} on {} now", operation.request.queue);
-    }
-    let (initial, rest) = operation.action().split_at(1);
-    let queue = &operation.request.queue;
-    format!(
-        "{}{rest} {messages}{}{queue}",
-        initial.to_uppercase(),
-        if queue.is_empty() { "" } else { " from " }
-    )
-}
-
-/// Whether it is a retry that ends the wait of messages on their own queue.
-fn delivers_now(operation: &Operation) -> bool {
-    let (request, targets) = (&operation.request, operation.progress().counts.targets);
-    matches!(request.to, Some(To::Origin(_)))
-        && matches!(&targets[..], [only] if only.queue == request.queue)
 }
 
 /// The original of an edited message leaves the removed messages only if its message id is given. Once restored, it moves like any other.
@@ -297,7 +201,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
     ) = (&operation.request, operation.progress());
     let form = || {
         visit
-            .form(OPERATION, &request.queue_manager)
+            .form(links::OPERATION, &request.queue_manager)
             .hidden([("id", operation.id.as_str())])
     };
     let mut body = ui::stats(labelled![
@@ -327,7 +231,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
     if matches!(state, State::Failed(_) | State::Cancelled) && !request.dry_run {
         body += ui::note("The counts are lower bounds. Each message is on exactly one queue.");
     }
-    body += uniform::members_left_out(&visit, &operation, form());
+    body += members_left_out(&visit, &operation, form());
     body += replaced_originals(request, counts.replaced);
     for refusal in &counts.refusals {
         let target = if refusal.target.is_empty() {
@@ -353,7 +257,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
         Html::from(form().button("Stop", "cancel"))
             .only_if(visit.may(Permission::ManageDeadLetters))
     } else {
-        undo_button(
+        actions::undo_button(
             &visit,
             &request.queue_manager,
             &counts.operation,
@@ -369,10 +273,10 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
         } else {
             "Progress"
         },
-        jobs::state_badge(state.name()).only_if(!is_ready) + actions,
+        state_badge(state.name()).only_if(!is_ready) + actions,
         bar + summary(&visit, &operation, &counts),
     );
-    body += uniform::member_counts(&members, request.dry_run);
+    body += member_counts(&members, request.dry_run);
     body += causes::card(&visit, &operation);
     if let Some(next) = operation.confirmed.get() {
         body += ui::notice(
@@ -387,7 +291,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
     } else if is_ready {
         body += still_failing(&visit, &operation) + confirmation(form(), &operation, &counts);
     }
-    let page = Page::new(title(&operation, "messages"), body)
+    let page = Page::new(links::operation_title(&operation, "messages"), body)
         .under("/console/dead-letters", "Dead letters");
     Ok(if is_running { page.live() } else { page })
 }
@@ -484,7 +388,7 @@ fn still_failing(visit: &Visit, operation: &Operation) -> Html {
 
 fn confirmation(form: Form, operation: &Operation, counts: &pb::MoveMessagesResponse) -> Html {
     let (request, count) = (&operation.request, counts.moved);
-    let label = title(operation, &format::plural(count, "message"));
+    let label = links::operation_title(operation, &format::plural(count, "message"));
     let typed = format!("Type {} to confirm", request.queue);
     let typed = Field::new("typed", &typed, "").required();
     let (note, form) = match request.to {
@@ -506,7 +410,7 @@ fn confirmation(form: Form, operation: &Operation, counts: &pb::MoveMessagesResp
             "Each message returns to the queue that it was taken from.",
             form.primary(&label, "confirm"),
         ),
-        _ if delivers_now(operation) => (
+        _ if links::delivers_now(operation) => (
             "Applications can get these messages at once, even if they were due later. This cannot be undone.",
             form.primary(&label, "confirm"),
         ),
@@ -545,4 +449,53 @@ fn confirmation(form: Form, operation: &Operation, counts: &pb::MoveMessagesResp
         ui::note(format!("Nothing has changed yet. {note}"))
             + form.beside(ui::button("/console/dead-letters", "Cancel")),
     )
+}
+
+/// Names the members that an operation on one member leaves out, and offers a preview for all.
+fn members_left_out(visit: &Visit, operation: &Operation, control: Form) -> Html {
+    let (request, others) = (&operation.request, operation.other_members());
+    let filter = request.filter.as_ref();
+    if others.is_empty() || filter.is_some_and(|it| !it.positions.is_empty()) {
+        return Html::default();
+    }
+    let snapshot = visit.app.monitor.snapshot();
+    let others = others
+        .into_iter()
+        .map(|member| match snapshot.get(&member) {
+            Some(sample) if !request.all_queues => {
+                let depth = format::plural(sample.depth_of(&request.queue), "message");
+                format!("{member} ({depth})")
+            }
+            _ => member,
+        });
+    let text = format!(
+        "This covers only {}, not {}.",
+        request.queue_manager,
+        Vec::from_iter(others).join(", ")
+    );
+    let may_widen = request.dry_run && visit.may(Permission::ManageDeadLetters);
+    let widen = may_widen.then(|| control.button("Preview on all members", "widen"));
+    ui::notice(Tone::Info, ui::row(Html::from(text) + widen))
+}
+
+/// Each member's share of an operation that covers the cluster.
+fn member_counts(members: &Members, is_preview: bool) -> Html {
+    let moved = if is_preview { "Ready" } else { "Completed" };
+    let labels = ["Member", "Matching", moved, "Locked"];
+    let rows = members
+        .iter()
+        .map(|(name, it)| cells![name, it.matched, it.moved, it.skipped]);
+    let table = Table::new("Members", labels, rows).numeric(&labels[1..]);
+    ui::card("Members", table).only_if(!members.is_empty())
+}
+
+pub(super) fn state_badge(state: &str) -> Html {
+    let tone = match state {
+        "done" | "undone" => Tone::Good,
+        "running" | "watching" | "undoing" => Tone::Info,
+        "stopped" | "failed" => Tone::Bad,
+        "paused" => Tone::Warn,
+        _ => Tone::Neutral,
+    };
+    ui::badge(tone, state)
 }

@@ -1,9 +1,13 @@
 //! The start page: totals, problems and the last hour.
 
-use super::ui::{self, Html, chart, format, labelled};
-use super::{Page, Visit, attention, coverage};
+use super::attention;
+use super::coverage;
+use super::history;
+use super::page::Page;
+use super::ui::{self, Html, format, labelled};
+use super::visit::Visit;
 use crate::error::Result;
-use crate::monitor::{Metric, Sample, Snapshot};
+use crate::monitor::{Metric, Sample};
 
 const CHARTS: [(&str, Metric); 4] = [
     ("Puts per second", Metric::PutRate),
@@ -60,7 +64,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
     ]);
     let charts = CHARTS
         .into_iter()
-        .map(|(title, metric)| history(&visit, &snapshot, title, &metric));
+        .map(|(title, metric)| history::card(&visit, &snapshot, title, &metric));
     let body = stats + attention::card(&visit, &snapshot) + ui::columns(charts.collect::<Html>());
     Ok(Page::new("Overview", body)
         .action(visit.qmgr_filter())
@@ -82,13 +86,4 @@ fn nodes_up(visit: &Visit) -> Html {
         "/console/cluster",
         ui::tag("span", class, format!("{up} of {all}")),
     )
-}
-
-/// A chart with a line for each queue manager.
-pub(super) fn history(visit: &Visit, snapshot: &Snapshot, title: &str, metric: &Metric) -> Html {
-    let names = snapshot.names().filter(|qmgr| visit.includes(qmgr));
-    let series: Vec<_> = names
-        .map(|qmgr| (qmgr, visit.app.monitor.series(qmgr, metric)))
-        .collect();
-    ui::card(title, chart::lines(title, &series))
 }

@@ -138,7 +138,7 @@ impl Page {
             .find(|(name, ..)| *name == section_of(visit))
             .unwrap_or(SECTIONS[0]);
         let links = ui::button(
-            &super::params::url(super::security::entry(visit, section), &[]),
+            &super::params::url(super::links::menu_entry(visit, section), &[]),
             &format!("Go to {label}"),
         ) + can_reload.then(|| ui::button(&visit.params.url(&visit.page), "Try again"));
         Self {
@@ -164,7 +164,7 @@ impl Page {
         };
         let frame = Frame {
             menu: SECTIONS.map(|(name, label, key, icon)| MenuItem {
-                href: super::params::url(super::security::entry(visit, name), &[]),
+                href: super::params::url(super::links::menu_entry(visit, name), &[]),
                 label,
                 key,
                 icon,

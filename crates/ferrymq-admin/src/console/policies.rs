@@ -6,10 +6,14 @@ use ferrymq_objects::redelivery_attributes;
 use ferrymq_operations::Transport as _;
 use ferrymq_proto::admin_v1 as pb;
 
+use super::change_preview;
+use super::page::Page;
 use super::params::url;
+use super::rules;
+use super::settings;
 use super::settings::Setting::{self, Choice, Heading, Text};
 use super::ui::{self, Html, chart, format};
-use super::{Page, Visit, change_preview, rules, settings};
+use super::visit::Visit;
 use crate::error::Result;
 use crate::mqsc::Object;
 

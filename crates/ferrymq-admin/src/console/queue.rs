@@ -4,11 +4,13 @@ use axum::response::Redirect;
 use ferrymq_mqsc::Command;
 use ferrymq_proto::admin_v1 as pb;
 
+use super::actions;
+use super::page::Page;
 use super::params::{queue_url, url};
 use super::ui::{self, Form, Html, Tone, chart, format, labelled};
-use super::{Page, Visit, operations, queues};
+use super::visit::Visit;
 use crate::error::{Error, Result};
-use crate::monitor::Metric;
+use crate::monitor::{HIGH_PERCENT, Metric};
 use crate::mqsc::Object;
 
 /// The frame that the pages of a local queue share.
@@ -84,7 +86,7 @@ async fn reach(visit: &Visit, queue: &pb::QueueSummary) -> Result<(Html, Option<
 pub(super) async fn status(visit: Visit) -> Result<Page> {
     let (qmgr, name) = (visit.qmgr(), visit.params.required("queue")?);
     let found = visit.client().queue(qmgr, name).await?;
-    let found = found.filter(queues::holds_messages);
+    let found = found.filter(holds_messages);
     let queue =
         found.ok_or_else(|| Error::not_found(format!("{qmgr} has no local queue {name}")))?;
     let stats = ui::stats(labelled![
@@ -118,7 +120,7 @@ pub(super) async fn status(visit: Visit) -> Result<Page> {
         None => form,
     });
     let purge = visit.may_manage(qmgr, name).then(|| {
-        operations::form(&visit, &visit.params.only(&["qmgr", "queue"])).danger("Purge", "discard")
+        actions::form(&visit, &visit.params.only(&["qmgr", "queue"])).danger("Purge", "discard")
     });
     Ok(page(
         &visit,
@@ -128,7 +130,7 @@ pub(super) async fn status(visit: Visit) -> Result<Page> {
             + ui::columns(ui::card("Depth", history) + super::queue_activity::rates(&visit, name))
             + consumers,
     )
-    .action(queues::badges(&queue))
+    .action(badges(&queue))
     .action(switches)
     .action(purge)
     .live())
@@ -191,4 +193,32 @@ pub(super) fn attributes(title: &str, object: &Object) -> Html {
             ),
         ),
     )
+}
+
+pub(super) fn holds_messages(queue: &pb::QueueSummary) -> bool {
+    !matches!(queue.kind.as_str(), "remote" | "alias" | "model")
+}
+
+pub(super) fn fill_tone(queue: &pb::QueueSummary) -> Tone {
+    match queue.depth * 100 / queue.max_depth.max(1) {
+        100.. => Tone::Bad,
+        HIGH_PERCENT.. => Tone::Warn,
+        _ => Tone::Info,
+    }
+}
+
+pub(super) fn badges(queue: &pb::QueueSummary) -> Html {
+    let fill = fill_tone(queue);
+    let badges = [
+        (fill == Tone::Bad, fill, "full"),
+        (fill == Tone::Warn, fill, "nearly full"),
+        (queue.faulted, Tone::Bad, "faulted"),
+        (queue.put_inhibited, Tone::Warn, "put inhibited"),
+        (queue.get_inhibited, Tone::Warn, "get inhibited"),
+    ];
+    badges
+        .into_iter()
+        .filter(|(applies, ..)| *applies)
+        .map(|(_, tone, text)| ui::badge(tone, text))
+        .collect()
 }

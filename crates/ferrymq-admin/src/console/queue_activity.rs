@@ -3,10 +3,9 @@
 use ferrymq_mqsc::Command;
 use ferrymq_proto::admin_v1 as pb;
 
-use super::Visit;
 use super::connections::Details;
 use super::ui::{self, Html, Table, cells, chart, format};
-use super::visit::ROWS;
+use super::visit::{ROWS, Visit};
 use crate::monitor::Metric;
 
 pub(super) fn rates(visit: &Visit, queue: &str) -> Html {

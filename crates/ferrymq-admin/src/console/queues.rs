@@ -3,15 +3,16 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::QueueName;
 
+use super::page::Page;
 use super::params::queue_url;
-use super::ui::{self, Field, Html, Table, Tone, cells, format};
+use super::queue;
+use super::ui::{self, Field, Html, Table, cells, format};
 use super::uniform::{self, Total};
-use super::{Page, Visit};
+use super::visit::Visit;
 use crate::error::Result;
-use crate::monitor::{HIGH_PERCENT, is_of_applications, is_system};
+use crate::monitor::{is_of_applications, is_system};
 
 const KINDS: [(&str, &str); 10] = [
     ("", "All types"),
@@ -30,34 +31,6 @@ const KINDS: [(&str, &str); 10] = [
 enum Place<'a> {
     QueueManager(&'a str),
     Uniform(&'a Total<'a>),
-}
-
-pub(super) fn holds_messages(queue: &pb::QueueSummary) -> bool {
-    !matches!(queue.kind.as_str(), "remote" | "alias" | "model")
-}
-
-pub(super) fn fill_tone(queue: &pb::QueueSummary) -> Tone {
-    match queue.depth * 100 / queue.max_depth.max(1) {
-        100.. => Tone::Bad,
-        HIGH_PERCENT.. => Tone::Warn,
-        _ => Tone::Info,
-    }
-}
-
-pub(super) fn badges(queue: &pb::QueueSummary) -> Html {
-    let fill = fill_tone(queue);
-    let badges = [
-        (fill == Tone::Bad, fill, "full"),
-        (fill == Tone::Warn, fill, "nearly full"),
-        (queue.faulted, Tone::Bad, "faulted"),
-        (queue.put_inhibited, Tone::Warn, "put inhibited"),
-        (queue.get_inhibited, Tone::Warn, "get inhibited"),
-    ];
-    badges
-        .into_iter()
-        .filter(|(applies, ..)| *applies)
-        .map(|(_, tone, text)| ui::badge(tone, text))
-        .collect()
 }
 
 pub(super) async fn list(visit: Visit) -> Result<Page> {
@@ -117,7 +90,7 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
     }
     let (shown, pager) = visit.paginate(&queues)?;
     let rows = shown.iter().map(|&(queue, rates, ref place)| {
-        let local = holds_messages(queue);
+        let local = queue::holds_messages(queue);
         let page = if local {
             "queues/status"
         } else {
@@ -126,7 +99,7 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
         let (url, badges, place) = match place {
             Place::QueueManager(qmgr) => (
                 queue_url(page, qmgr, &queue.name),
-                badges(queue),
+                queue::badges(queue),
                 Html::from(*qmgr),
             ),
             Place::Uniform(total) => {
@@ -147,7 +120,7 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
             local.then(|| Html::from(queue.depth)
                 + ui::bar(
                     "Share of the maximum depth",
-                    fill_tone(queue),
+                    queue::fill_tone(queue),
                     queue.depth,
                     queue.max_depth
                 )),
@@ -208,7 +181,7 @@ pub(super) async fn list(visit: Visit) -> Result<Page> {
             table,
         );
     Ok(Page::new("Queues", body)
-        .action(super::find::button(&visit, "", "Find a message"))
+        .action(super::links::find_button(&visit, "", "Find a message"))
         .action(visit.qmgr_filter())
         .live())
 }

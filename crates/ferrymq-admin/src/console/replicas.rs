@@ -4,8 +4,8 @@ use axum::response::Redirect;
 use ferrymq_operations::Operations as _;
 use ferrymq_proto::admin_v1 as pb;
 
-use super::Visit;
 use super::ui::{self, Html, Table, Tone, cells, format};
+use super::visit::Visit;
 use crate::error::Result;
 
 /// Empty if no queue manager is replicated.

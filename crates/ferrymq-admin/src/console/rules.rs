@@ -5,10 +5,13 @@ use ferrymq_mqsc::Command;
 use ferrymq_operations::Transport as _;
 use ferrymq_proto::admin_v1 as pb;
 
+use super::change_preview;
+use super::page::Page;
 use super::params::url;
+use super::settings;
 use super::settings::Setting::{self, Choice, Heading, Text};
 use super::ui::{self, Html, Table, Tone, cells, format};
-use super::{Page, Visit, change_preview, settings};
+use super::visit::Visit;
 use crate::error::Result;
 use crate::mqsc::Object;
 

@@ -1,44 +1,28 @@
 //! Users, and the explanation of access decisions.
 
 use axum::response::Redirect;
-use ferrymq_authority::Permission::{Administer, Display, ReadAudit, ReadSecurity};
+use ferrymq_authority::Permission::{Administer, ReadSecurity};
 use ferrymq_authority::Role;
 use ferrymq_operations::Transport as _;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::ReasonCode;
 
+use super::links;
+use super::page::Page;
 use super::params::url;
 use super::ui::{self, Field, Html, Table, Tone, cells};
-use super::{Page, Visit};
+use super::visit::Visit;
 use crate::error::{Error, Result};
 
 /// The parameter with which the removal of the last administrator's access is confirmed.
 const CONFIRMED: &str = "confirmed";
 const CONFIRMATION: &str = "Allow the last administrator to lose access";
 
-/// The pages of the section that the user's roles allow, with their labels.
-fn tabs(visit: &Visit) -> Vec<(&'static str, &'static str)> {
-    let all = [
-        ("security", "Users", ReadSecurity),
-        ("security/authorities", "Authority records", Display),
-        ("security/channel-rules", "CHLAUTH records", Display),
-        ("security/explain", "Explain access", ReadSecurity),
-        ("security/audit", "Audit log", ReadAudit),
-    ];
-    let allowed = all.into_iter().filter(|tab| visit.may(tab.2));
-    allowed.map(|(page, label, _)| (page, label)).collect()
-}
-
-/// The page that the menu entry of `section` opens. Not every role may list users.
-pub(super) fn entry<'a>(visit: &Visit, section: &'a str) -> &'a str {
-    match tabs(visit).first() {
-        Some((page, _)) if section == "security" => page,
-        _ => section,
-    }
-}
-
 pub(super) fn section(visit: &Visit, body: Html) -> Page {
-    Page::new("Security", visit.tabs(&tabs(visit), &["qmgr"]) + body)
+    Page::new(
+        "Security",
+        visit.tabs(&links::security_tabs(visit), &["qmgr"]) + body,
+    )
 }
 
 async fn all_users(visit: &Visit) -> Result<Vec<pb::User>> {

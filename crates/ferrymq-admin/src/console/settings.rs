@@ -3,8 +3,9 @@
 use ferrymq_authority::Permission;
 use ferrymq_mqsc::Command;
 
+use super::page::Page;
 use super::ui::{self, Field, Form};
-use super::{Page, Visit};
+use super::visit::Visit;
 use crate::error::Result;
 use crate::mqsc::Object;
 

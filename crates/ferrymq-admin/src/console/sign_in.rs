@@ -10,9 +10,10 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Redirect, Response};
 use ferrymq_transport::PeerInfo;
 
+use super::page::Page;
 use super::params::Params;
 use super::ui::{self, Field, Form, Html};
-use super::{Page, Visit};
+use super::visit::Visit;
 use crate::app::App;
 use crate::error::{Error, Result};
 use crate::guard;

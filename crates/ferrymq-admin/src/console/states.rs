@@ -3,9 +3,10 @@
 use ferrymq_operations::Operations as _;
 use ferrymq_proto::admin_v1 as pb;
 
-use super::params::url;
+use super::dead_letters;
+use super::links;
 use super::ui::{self, Html, Tone, cause, format};
-use super::{Visit, dead_letters};
+use super::visit::Visit;
 use crate::listing::Queued;
 
 /// The states by which a list can be filtered, with their labels.
@@ -17,14 +18,6 @@ pub(super) const FILTERS: [(&str, &str); 6] = [
     ("scheduled", "Scheduled"),
     ("held", "Held"),
 ];
-
-/// The list of a queue's messages in one state.
-pub(super) fn address(qmgr: &str, queue: &str, state: &str) -> String {
-    url(
-        "queues/messages",
-        &[("qmgr", qmgr), ("queue", queue), ("state", state)],
-    )
-}
 
 fn tone(state: &str) -> Tone {
     match state {
@@ -167,7 +160,7 @@ pub(super) async fn counts(visit: &Visit, queue: &str) -> Html {
         .zip(numbers)
         .map(|((state, label), number)| {
             let value = if number > 0 && may_browse {
-                ui::link(&address(qmgr, queue, state), number)
+                ui::link(&links::messages_in_state(qmgr, queue, state), number)
             } else {
                 number.into()
             };

@@ -6,12 +6,12 @@ use axum::response::Response;
 use ferrymq_authority::Permission;
 use ferrymq_operations::{Operations as _, Transport as _};
 use ferrymq_proto::admin_v1 as pb;
-use futures::TryStreamExt as _;
 use futures::future::join_all;
 
+use super::page::Page;
 use super::params::url;
 use super::ui::{self, Html, Table, Tone, cells, format};
-use super::{Page, Visit};
+use super::visit::Visit;
 use crate::download::download;
 use crate::error::{Error, Result};
 use crate::monitor::DISK_LOW_BYTES;

@@ -1,16 +1,17 @@
 //! A queue of a uniform cluster: its totals, its instances, its dead letters, and how far an action on it reaches.
 
-use ferrymq_authority::Permission;
-use ferrymq_operations::Members;
 use ferrymq_proto::admin_v1 as pb;
 use futures::future::join_all;
 
+use super::actions;
+use super::dead_letters;
+use super::page::Page;
 use super::params::{Params, queue_url, url};
-use super::ui::{self, Form, Html, Table, Tone, cells, format, labelled};
-use super::{Page, Visit, dead_letters, operations, queue, queues};
+use super::queue;
+use super::ui::{self, Html, Table, Tone, cells, format, labelled};
+use super::visit::Visit;
 use crate::error::{Error, Result};
 use crate::monitor::Rates;
-use crate::operations::Operation;
 
 /// The instances of a queue on the members that answer.
 #[derive(Debug)]
@@ -56,7 +57,7 @@ impl<'a> Total<'a> {
 
     /// One full instance refuses puts, however empty the others are.
     pub(super) fn badges(&self) -> Html {
-        queues::badges(&pb::QueueSummary {
+        queue::badges(&pb::QueueSummary {
             faulted: self.queue.faulted,
             ..self.fullest.clone()
         })
@@ -83,44 +84,6 @@ pub(super) fn place(cluster: &pb::UniformCluster, answering: usize) -> Html {
     Html::from(&cluster.name) + ui::detail(extent)
 }
 
-/// Names the members that an operation on one member leaves out, and offers a preview for all.
-pub(super) fn members_left_out(visit: &Visit, operation: &Operation, control: Form) -> Html {
-    let (request, others) = (&operation.request, operation.other_members());
-    let filter = request.filter.as_ref();
-    if others.is_empty() || filter.is_some_and(|it| !it.positions.is_empty()) {
-        return Html::default();
-    }
-    let snapshot = visit.app.monitor.snapshot();
-    let others = others
-        .into_iter()
-        .map(|member| match snapshot.get(&member) {
-            Some(sample) if !request.all_queues => {
-                let depth = format::plural(sample.depth_of(&request.queue), "message");
-                format!("{member} ({depth})")
-            }
-            _ => member,
-        });
-    let text = format!(
-        "This covers only {}, not {}.",
-        request.queue_manager,
-        Vec::from_iter(others).join(", ")
-    );
-    let may_widen = request.dry_run && visit.may(Permission::ManageDeadLetters);
-    let widen = may_widen.then(|| control.button("Preview on all members", "widen"));
-    ui::notice(Tone::Info, ui::row(Html::from(text) + widen))
-}
-
-/// Each member's share of an operation that covers the cluster.
-pub(super) fn member_counts(members: &Members, is_preview: bool) -> Html {
-    let moved = if is_preview { "Ready" } else { "Completed" };
-    let labels = ["Member", "Matching", moved, "Locked"];
-    let rows = members
-        .iter()
-        .map(|(name, it)| cells![name, it.matched, it.moved, it.skipped]);
-    let table = Table::new("Members", labels, rows).numeric(&labels[1..]);
-    ui::card("Members", table).only_if(!members.is_empty())
-}
-
 /// The actions on the whole queue. `member` is one that has it.
 fn actions(visit: &Visit, total: &Total<'_>, member: &str) -> Html {
     let (cluster, name) = (total.cluster.name.as_str(), total.queue.name.as_str());
@@ -131,7 +94,7 @@ fn actions(visit: &Visit, total: &Total<'_>, member: &str) -> Html {
         .with("queue", name)
         .with("cluster", cluster);
     let moves = visit.may_manage(member, name).then(|| {
-        let mut form = operations::form(visit, &selection);
+        let mut form = actions::form(visit, &selection);
         if !matches!(total.queue.kind.as_str(), "local" | "transmission") {
             form = form.primary("Retry", "retry");
         }
@@ -178,7 +141,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
         }
         let link = ui::link(&queue_url("queues/status", member, name), member);
         rows.push(cells![
-            ui::row(link + queues::badges(queue)),
+            ui::row(link + queue::badges(queue)),
             queue.depth,
             format::age(queue.oldest_ms),
             format::compact(rates.put),

@@ -57,10 +57,7 @@ use crate::failure::{Exit, Failure};
 use crate::invocation::Invocation;
 use crate::network_threads::{self, NetworkThreads};
 use crate::signals;
-use crate::time_limit::TimeLimit;
-
-/// Time for a command unless `--timeout` says otherwise; how long a closed port is tried again at most.
-pub(crate) const TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
+use crate::time_limit::{TIMEOUT_DEFAULT, TimeLimit};
 
 /// Runs a command to its end. `matches` is what `cli` was read from.
 pub(crate) fn run(cli: Cli, matches: &ArgMatches) -> Exit {

@@ -14,9 +14,11 @@ use ferrymq_objects::{
 use super::editor::refused;
 use super::list::{contains, search_text};
 use super::subject::Membership;
+use crate::console::page::Page;
 use crate::console::params::url;
+use crate::console::security;
 use crate::console::ui::{self, Field, Form, Html, Tab, Table, Tone, cells, format, labelled};
-use crate::console::{Page, Visit, security};
+use crate::console::visit::Visit;
 use crate::error::{Error, Result};
 use crate::mqsc::Object;
 

@@ -11,9 +11,11 @@ use super::fields::Inputs;
 use super::kind::Family;
 use super::status;
 use super::subject::Subject;
+use crate::console::page::Page;
 use crate::console::params::{queue_url, url};
+use crate::console::queue;
 use crate::console::ui::{self, Field, Html, Tab, Table, Tone, cells, format};
-use crate::console::{Page, Visit, queue};
+use crate::console::visit::Visit;
 use crate::error::{Error, Result};
 
 /// The parameter with which a preview is confirmed: the number of messages that it said would be deleted.

@@ -8,8 +8,8 @@ use ferrymq_objects::{
 use ferrymq_types::mqrccf;
 
 use super::fields::Values;
-use crate::console::Visit;
 use crate::console::params::url;
+use crate::console::visit::Visit;
 use crate::error::{Error, Result};
 use crate::mqsc::Object;
 

@@ -1,8 +1,10 @@
 //! The lists of topics, subscriptions, channel definitions and CHLAUTH records.
 
 use super::kind::Family;
+use crate::console::page::Page;
+use crate::console::security;
 use crate::console::ui::{self, Field, Html, Table, Tone, cells, format};
-use crate::console::{Page, Visit, security};
+use crate::console::visit::Visit;
 use crate::error::Result;
 use crate::monitor::is_system;
 use crate::mqsc::Object;

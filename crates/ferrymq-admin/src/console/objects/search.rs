@@ -6,9 +6,12 @@ use futures::future::{join_all, try_join_all};
 
 use super::kind::Family;
 use super::{authorities, list};
+use crate::console::coverage;
+use crate::console::page::Page;
 use crate::console::params::queue_url;
+use crate::console::queue;
 use crate::console::ui::{self, Html, Table, Tone, cells, format};
-use crate::console::{Page, Visit, coverage, queues};
+use crate::console::visit::Visit;
 use crate::error::{Error, Result};
 use crate::monitor::{Sample, is_system};
 
@@ -57,7 +60,7 @@ fn matching_queues<'a>(search: &str, qmgr: &'a str, sample: &Sample) -> Vec<Matc
     let all = sample.queues.iter().map(|(queue, _)| queue);
     all.filter(|queue| list::contains([queue.name.as_str()], search))
         .map(|queue| Match {
-            address: (!queues::holds_messages(queue))
+            address: (!queue::holds_messages(queue))
                 .then(|| queue_url(Family::Queue.page(), qmgr, &queue.name)),
             detail: queue.kind.clone(),
             ..Match::new(search, qmgr, Family::Queue.label(), &queue.name)
@@ -140,7 +143,7 @@ pub(in crate::console) async fn search(visit: Visit) -> Result<Page> {
     let title = format::plural(matches.len() as u64, "object");
     let title = coverage::qualified(&visit, &snapshot, &title);
     let body = body + filter + ui::card_with(&title, pager, table);
-    let find = crate::console::find::button(
+    let find = crate::console::links::find_button(
         &visit,
         visit.params.text("search"),
         "Find a message with this id",

@@ -5,9 +5,10 @@ use ferrymq_mqsc::Command;
 use super::kind::Family;
 use super::list;
 use super::subject::Subject;
+use crate::console::links;
 use crate::console::params::{queue_url, url};
 use crate::console::ui::{self, Html, Tone, labelled};
-use crate::console::{Visit, channels};
+use crate::console::visit::Visit;
 use crate::error::Result;
 use crate::mqsc::Object;
 
@@ -35,7 +36,7 @@ pub(super) fn actions(subject: &Subject<'_>) -> Html {
             "Put a message",
         ),
         "SDR" | "RCVR" | "SVR" | "RQSTR" | "CLUSRCVR" if !name.starts_with("SYSTEM.") => {
-            ui::button(&channels::address(visit.qmgr(), name), "Status")
+            ui::button(&links::channel(visit.qmgr(), name), "Status")
         }
         _ => Html::default(),
     }
@@ -83,7 +84,7 @@ async fn subscription(visit: &Visit, subscription: &Object) -> Result<Html> {
         Some(queue) => client.queue(qmgr, queue).await?,
         None => None,
     };
-    let queue = queue.filter(crate::console::queues::holds_messages);
+    let queue = queue.filter(crate::console::queue::holds_messages);
     let is_open = status.get("ACTCONN").bytes().any(|digit| digit != b'0');
     Ok(ui::facts(labelled![
         ("Topic", status.get("TOPICSTR")),

@@ -6,8 +6,8 @@ use ferrymq_types::{QueueName, ReasonCode};
 
 use super::fields::{Inputs, Values};
 use super::kind::{Family, Kind};
-use crate::console::Visit;
 use crate::console::ui::{self, Form, Html, Tone, format};
+use crate::console::visit::Visit;
 use crate::error::{Error, Result};
 use crate::mqsc::Object;
 

@@ -10,7 +10,7 @@ use utoipa::OpenApi;
 
 use super::{PROBLEM_JSON, Problem, cluster, dead_letters, jobs, messages, queues};
 use crate::app::App;
-use crate::console::Page;
+use crate::console::page::Page;
 use crate::console::ui::prose::markdown;
 use crate::console::ui::{self, Html, Table, cells};
 

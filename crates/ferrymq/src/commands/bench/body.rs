@@ -7,9 +7,7 @@ use bytes::{Bytes, BytesMut};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::failure::Failure;
-
-/// Run (4), producer (4), its number (8), time (8), checksum (8).
-pub(crate) const BODY_LENGTH_MIN: usize = 32;
+use crate::parse::BODY_LENGTH_MIN;
 
 const PRODUCER_AT: usize = 4;
 const NUMBER_AT: usize = 8;

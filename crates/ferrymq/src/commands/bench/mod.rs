@@ -28,8 +28,6 @@ use body::{Others, Run};
 use load::{Load, Seen};
 use report::{Latency, Report, Tally};
 
-pub(crate) use body::BODY_LENGTH_MIN;
-
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Workload {
     Put,

@@ -14,10 +14,10 @@ use serde::Serialize;
 use tokio::task::JoinSet;
 
 use super::Source;
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
 use crate::invocation::Invocation;
 use crate::output::plural;
+use crate::time_limit::TIMEOUT_DEFAULT;
 
 /// Puts that are sent together.
 const BATCH: usize = 128;
