@@ -44,7 +44,7 @@ struct DeadLetter {
     origin_qmgr: String,
     // `openapi.rs` lists them from their table.
     #[serde(flatten)]
-    #[schema(value_type = BTreeMap<String, String>)]
+    #[schema(ignore)]
     facts: Facts,
     time: Option<String>,
     /// Failed deliveries in the last cycle; 0 if only a dead-letter header is known.

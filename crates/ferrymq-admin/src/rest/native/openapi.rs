@@ -51,10 +51,7 @@ static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
         dead_letter["properties"][fact.key] =
             json!({"type": ["string", "null"], "description": fact.description});
     }
-    // The facts were declared as a map of any keys.
-    if let Some(schema) = dead_letter.as_object_mut() {
-        schema.remove("additionalProperties");
-    }
+
     let paths = document["paths"]
         .as_object_mut()
         .into_iter()
