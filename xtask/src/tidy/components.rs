@@ -329,7 +329,7 @@ fn check_file(ordered: &Ordered, file: &str, text: &str) -> Vec<Finding> {
     let code = code_only(text);
     let mut findings = Vec::new();
     for (line, number) in code.lines().zip(1..) {
-        if line == "mod tests {" {
+        if line.ends_with("mod tests {") {
             module.push("tests");
         }
         for path in line.split(|c: char| !c.is_alphanumeric() && !"_:$".contains(c)) {
