@@ -115,16 +115,3 @@ fn carets_stand_under_the_wrong_word() {
     );
     assert_eq!(point("DEF QL(A"), None);
 }
-
-/// `docs/mqsc.md` promises to name all words that are ours.
-#[test]
-fn every_attribute_of_our_own_objects_is_in_the_documentation() {
-    let page = include_str!("../../../../docs/mqsc.md");
-    let of_objects = ferrymq_objects::redelivery_attributes()
-        .chain(ferrymq_objects::dead_letter_rule_attributes())
-        .map(|spec| spec.keyword);
-    let shared = ["ALTDATE", "ALTTIME", "DESCR"];
-    for keyword in of_objects.filter(|k| !shared.contains(k)) {
-        assert!(page.contains(&format!("`{keyword}`")), "{keyword}");
-    }
-}

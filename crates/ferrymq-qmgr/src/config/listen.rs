@@ -11,7 +11,7 @@ use serde::Deserialize;
 pub(super) struct ListenSection {
     /// Clients and channels. Default `127.0.0.1:1414`.
     mq: SocketAddr,
-    /// JMS and other [AMQP 1.0 applications](../jms.md), with the certificate of `[tls]`; without `[tls]`, plain text on loopback. Not
+    /// JMS and other [AMQP 1.0 applications](amqp.md), with the certificate of `[tls]`; without `[tls]`, plain text on loopback. Not
     /// opened unless it is given.
     amqp: Option<SocketAddr>,
     /// A Unix socket for applications on this machine, with mode 0660. Default: none.
@@ -25,7 +25,7 @@ pub(super) struct ListenSection {
     https: Option<SocketAddr>,
     /// Host names or IP addresses of the console besides those in the node's certificates, such as a proxy's.
     https_hosts: Vec<String>,
-    /// The path under which a [proxy](../console.md#behind-a-proxy) serves the console and the REST API, such as `/mq`. Default: none.
+    /// The path under which a [proxy](console.md#behind-a-proxy) serves the console and the REST API, such as `/mq`. Default: none.
     https_prefix: String,
 }
 
