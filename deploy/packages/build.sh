@@ -43,6 +43,7 @@ gzip -9n "$share"/man/man1/*.1
 "$binary" completion zsh >"$share/zsh/site-functions/_ferrymq"
 "$binary" completion fish >"$share/fish/vendor_completions.d/ferrymq.fish"
 "$source/deploy/packages/documents.sh" "$share/doc/ferrymq"
+"$source/deploy/packages/book.sh" "$share/doc/ferrymq"
 chmod -R u=rwX,go=rX "$name"
 tar --owner=0 --group=0 --sort=name -czf "$out/$name.tar.gz" "$name"
 

@@ -20,6 +20,7 @@ set -- LICENSE README.md CHANGELOG.md docs proto \
     deploy/compose/prometheus.yml deploy/docker deploy/grafana deploy/helm deploy/packages/smoke-test.sh \
     deploy/prometheus deploy/systemd
 cp -R --parents -t "$out" "$@"
+rm -rf "$out"/docs/reference/*.py "$out/docs/reference/__pycache__"
 
 for page in $(find "$@" -name '*.md'); do
     for link in $(grep -oE '\]\([[:alnum:]_./-]+[#)]' "$page" | tr -d ']()#' | sort -u); do

@@ -5,12 +5,21 @@ use std::path::{Path, PathBuf};
 
 use crate::python::Python;
 use crate::run::{Outcome, Workspace};
+use crate::tools;
+
+/// It builds the packaged manual.
+pub(crate) const MDBOOK_VERSION: &str = "0.5.2";
 
 /// Writes the packages of `binary` to `dist/`, and runs a cluster from each package that contains it.
 pub(crate) fn run(workspace: &Workspace, binary: &Path) -> Result<(), Outcome> {
     let script = |name: &str| workspace.command(workspace.root.join("deploy/packages").join(name));
     let out = emptied(workspace.root.join("dist"))?;
-    workspace.step(script("build.sh").arg(binary).arg(&out))?;
+    let mdbook = match tools::conda(workspace, &format!("mdbook={MDBOOK_VERSION}")) {
+        Some(prefix) => prefix.join("bin/mdbook"),
+        None => tools::compiled(workspace, "mdbook", MDBOOK_VERSION)?,
+    };
+    let mut build = script("build.sh");
+    workspace.step(build.env("MDBOOK", mdbook).arg(binary).arg(&out))?;
     Python::prepare(workspace)?.wheel(&out)?;
     crate::java::package(workspace, binary, &out)?;
     let listed = fs::read_dir(&out).map_err(|error| format!("{}: {error}", out.display()))?;

@@ -162,7 +162,12 @@ pub(crate) fn ensure_clients(workspace: &mut Workspace) -> Result<(), Outcome> {
     // If one of these cannot be installed, its tests are listed as skipped.
     let mut path = env::var_os("PATH").unwrap_or_default();
     // Debian does not package them.
-    for (program, package) in [("grpcurl", "grpcurl"), ("helm", "kubernetes-helm")] {
+    let mdbook = format!("mdbook={}", crate::dist::MDBOOK_VERSION);
+    for (program, package) in [
+        ("grpcurl", "grpcurl"),
+        ("helm", "kubernetes-helm"),
+        ("mdbook", mdbook.as_str()),
+    ] {
         if on_path(program).is_none()
             && let Some(prefix) = crate::tools::conda(workspace, package)
         {
