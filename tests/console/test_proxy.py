@@ -14,7 +14,7 @@ from playwright.sync_api import Browser, expect
 import ui
 from nodes import PASSWORD, Cluster, Http, listens, wait_until
 
-MANUAL = (Path(__file__).parents[2] / "docs/console.md").read_text()
+MANUAL = (Path(__file__).parents[2] / "docs/reference/console.md").read_text()
 LOOKS_LIKE_A_LINK = 'see <a href="/console/queues"> action="/x"'
 
 

@@ -4,7 +4,6 @@ import re
 import shlex
 import shutil
 import subprocess
-import textwrap
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from os import environ, pathsep
@@ -74,10 +73,3 @@ def test_poison_orders_are_retried_and_corrected(browser: Browser, tmp_path: Pat
     retried = [*(("teapot", n) for n in "123"), ("kettle", "1"), ("teapot", "1")]
     corrected = [*(("grill", n) for n in "123"), ("toaster", "1")]
     assert attempts == retried + corrected
-
-
-def test_the_manual_shows_the_dead_letter_listener() -> None:
-    manual = (EXAMPLE / "../../docs/dead-letters.md").read_text()
-    [shown] = re.findall(r"```java\n(.*?)```", manual, re.DOTALL)
-    source = (EXAMPLE / "src/main/java/example/DeadLetterListener.java").read_text()
-    assert textwrap.indent(shown, "    ") in source

@@ -32,18 +32,35 @@ def test_output_is_compared_whole(printed: str, actual: str, expected: bool) -> 
 @pytest.mark.parametrize(
     ("guide", "error"),
     [
-        (block("sh", "mkdir d; cd d; x=1") + block("sh", "echo $x ${PWD##*/}") + block("text", "1 d"), None),
-        ("Save `d/a.mqsc`:\n\n" + block("mqsc", "'$x'") + block("sh", "cat d/*") + block("text", "'$x'"), None),
+        (
+            block("sh", "mkdir d; cd d; x=1")
+            + block("sh", "echo $x ${PWD##*/}")
+            + block("text", "1 d"),
+            None,
+        ),
+        (
+            "Save `d/a.mqsc`:\n\n"
+            + block("mqsc", "'$x'")
+            + block("sh", "cat d/*")
+            + block("text", "'$x'"),
+            None,
+        ),
         (block("sh", "{ sleep 0.2; echo up; sleep 99; } &") + block("text", "up"), None),
         ("<!-- not run: no tool -->\n" + block("sh", "false"), None),
-        ("<!-- fails -->\n" + block("sh", "echo no >&2; false") + block("text", "no") + block("sh", ":"), None),
+        (
+            "<!-- fails -->\n"
+            + block("sh", "echo no >&2; false")
+            + block("text", "no")
+            + block("sh", ":"),
+            None,
+        ),
         ("<!-- fails -->\n" + block("sh", "true"), "guide.md:4: it should fail"),
         (block("sh", "false\ntrue"), "guide.md:3: it failed"),
         (block("sh", "exit 0") + block("sh", "true"), "guide.md:3: it failed"),
         (block("sh", "echo a") + block("text", "b"), "guide.md:3: its output differs"),
         (block("sh", "test -w /etc"), "guide.md:3: it failed"),
     ],
-)  # fmt: skip
+)
 def test_a_guide_passes_only_if_it_works(guide: str, error: str | None, tmp_path: Path) -> None:
     page = tmp_path / "guide.md"
     page.write_text(f"# A guide\n\n{guide}")

@@ -1,4 +1,4 @@
-//! Presents each file of the pytest suites as one test, so that nextest schedules them together with the Rust tests.
+//! Presents each file of the pytest suites, and each guide of the manual, as one test, so that nextest schedules them together with the Rust tests.
 #![cfg(test)]
 
 use std::collections::BTreeSet;
@@ -6,13 +6,33 @@ use std::path::Path;
 use std::process::{Command, ExitCode};
 
 use ferrymq_tests::amqp::run;
+use ferrymq_tests::skip::skipped_as;
 use libtest_mimic::{Arguments, Failed, Trial};
 
 /// The name and folder of each suite.
-const SUITES: [(&str, &str); 2] = [("client", "../clients/python"), ("console", "console")];
+const SUITES: [(&str, &str); 3] = [
+    ("client", "../clients/python"),
+    ("console", "console"),
+    ("manual", "manual"),
+];
+
+/// The exit status of a program in `manual` that cannot set itself up.
+const CANNOT_SET_UP: i32 = 77;
+
+fn python(folder: &str) -> Command {
+    let mut command = Command::new(std::env::var_os("FERRYMQ_PYTHON").expect("main checked it"));
+    command.current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(folder));
+    command
+}
+
+fn guide_runner(argument: &str) -> Command {
+    let mut command = python("..");
+    command.args(["tests/manual/run_guide.py", argument]);
+    command
+}
 
 fn pytest(folder: &str) -> Command {
-    let mut command = Command::new(std::env::var_os("FERRYMQ_PYTHON").expect("main checked it"));
+    let mut command = python(folder);
     command.args([
         "-m",
         "pytest",
@@ -21,11 +41,10 @@ fn pytest(folder: &str) -> Command {
         "-p",
         "no:cacheprovider",
     ]);
-    command.current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(folder));
     command
 }
 
-/// `python::SUITE::FILE` for each file in which `PYTEST_ADDOPTS` selects a test.
+/// `python::SUITE::FILE` for each file in which `PYTEST_ADDOPTS` selects a test, and `python::guide::PAGE` for each guide.
 fn collect() -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     for (suite, folder) in SUITES {
@@ -35,24 +54,37 @@ fn collect() -> BTreeSet<String> {
         names.extend(tests.map(|(file, _)| format!("python::{suite}::{file}")));
         assert!(names.len() > before, "pytest listed no test: {listing}");
     }
+    let guides = run(&mut guide_runner("--list"));
+    assert!(guides.contains("README.md"), "no guide is listed: {guides}");
+    names.extend(guides.lines().map(|page| format!("python::guide::{page}")));
     names
 }
 
 fn trial(name: &str) -> Option<Trial> {
     let (suite, file) = name.strip_prefix("python::")?.split_once("::")?;
-    let (_, folder) = SUITES.iter().find(|(name, _)| *name == suite)?;
-    let mut command = pytest(folder);
-    command.arg(format!("{file}.py")).arg("--durations=5");
+    let mut command = if suite == "guide" {
+        guide_runner(file)
+    } else {
+        let (_, folder) = SUITES.iter().find(|(name, _)| *name == suite)?;
+        let mut command = pytest(folder);
+        command.arg(format!("{file}.py")).arg("--durations=5");
+        command
+    };
+    let test = name.to_owned();
     Some(Trial::test(name, move || match command.status()? {
         status if status.success() => Ok(()),
-        status => Err(Failed::from(format!("pytest: {status}"))),
+        status if status.code() == Some(CANNOT_SET_UP) => {
+            skipped_as(&test, "it needs user namespaces, iproute2 or mdBook");
+            Ok(())
+        }
+        status => Err(Failed::from(format!("Python: {status}"))),
     }))
 }
 
 fn main() -> ExitCode {
     if std::env::var_os("FERRYMQ_PYTHON").is_none() {
         let reason = "FERRYMQ_PYTHON is not set; `cargo xtask test` sets it";
-        ferrymq_tests::skip::skipped_as("the pytest suites", reason);
+        skipped_as("the pytest suites", reason);
         return ExitCode::SUCCESS;
     }
     let arguments = Arguments::from_args();

@@ -67,7 +67,7 @@ impl<'a> Python<'a> {
         self.workspace.step(self.module(CLIENT, &build).arg(folder))
     }
 
-    /// ruff on all Python code, mypy on the client's source and the generator of the reference.
+    /// ruff on all Python code, mypy on the client's source and the manual's tools.
     pub(crate) fn lint(&self) -> Result<(), Outcome> {
         let mut ruff = self.module(".", &["ruff", "check"]);
         self.workspace

@@ -60,7 +60,10 @@ const ONLY_IN_ALL: &[(&str, &str)] = &[
         "test(/^python::.*test_(injection|programs|examples|reconnect|balancing|prefetch|rest_native|objects|uniform_comparison|failover)$/)",
     ),
     ("the comparisons with ActiveMQ", "test(/^amqp::artemis::/)"),
-    ("the manual's scenarios", "test(/_as_printed$/)"),
+    (
+        "the manual's guides and scenarios",
+        "test(/^python::guide::|_as_printed$|_in_every_topology$/)",
+    ),
     (
         "JMS, rhea and Proton",
         "test(/^(amqp::(library|planned_stops|stock_clients)|identity::amqp)::/)",

@@ -1,4 +1,4 @@
-"""docs/applications.md shows the example files, and they work on a cluster from `ferrymq init`."""
+"""The example files are those of the manual, and they work on a cluster from `ferrymq init`."""
 
 import contextlib
 import http.client
@@ -29,9 +29,9 @@ def run(cluster, qm1):
 
 
 def test_the_page_shows_the_example_files():
-    page = (ROOT / "docs/applications.md").read_text()
-    listings = re.findall(r"\]\(\.\./(\S+)\):\n\n```\w+\n(.*?)```\n", page, re.DOTALL)
-    assert len(listings) == 10
+    page = (ROOT / "docs/develop/rust-and-grpc.md").read_text()
+    listings = re.findall(r"\]\(\.\./\.\./(\S+)\):\n\n```\w+\n(.*?)```\n", page, re.DOTALL)
+    assert len(listings) == 5
     for path, code in listings:
         # The page omits what only the workspace needs: a lint exception, and a `main` for tests.
         source = re.sub(r"(?m)^#!\[allow\(clippy::.*\n", "", (ROOT / path).read_text())

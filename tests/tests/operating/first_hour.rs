@@ -261,37 +261,6 @@ fn every_workload_of_bench_keeps_to_its_rate() {
     }
 }
 
-/// Runs the shell blocks of one section of a page, on free ports.
-fn run_section(page: &str, heading: &str) -> String {
-    let text = fs::read_to_string(repository(page)).unwrap();
-    let section = text
-        .split("\n## ")
-        .find(|section| section.starts_with(heading))
-        .unwrap();
-    let blocks = section
-        .split("```")
-        .filter_map(|block| block.strip_prefix("sh\n"));
-    let script = blocks
-        .collect::<String>()
-        .replace("ferrymq dev", "ferrymq dev --port 0");
-    shell::run(
-        &Home::new(),
-        &script.replace("ferrymq init", "ferrymq init --port $port"),
-    )
-}
-
-#[test]
-fn the_first_steps_in_the_manual_work_as_printed() {
-    for (page, heading, expected) in [
-        ("README.md", "A first message", "over the river"),
-        ("docs/getting-started.md", "One queue manager", "ANY NEWS?"),
-        ("docs/getting-started.md", "A TLS cluster", "first order"),
-    ] {
-        let out = run_section(page, heading);
-        assert!(out.contains(expected), "{heading}: {out}");
-    }
-}
-
 #[test]
 fn queues_are_created_listed_and_shown_under_the_name_as_typed() {
     let home = Home::new();

@@ -1,4 +1,4 @@
-//! The manual: its commands work as printed, and its references and links match the product.
+//! The manual's procedures that need more than one shell, and its references to the code. `tests/manual` runs its guides and checks its links.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -28,12 +28,6 @@ fn files(directory: &Path, extension: &str) -> Vec<PathBuf> {
     found
 }
 
-fn pages() -> Vec<PathBuf> {
-    let mut pages = files(&repository("docs"), "md");
-    pages.push(repository("README.md"));
-    pages
-}
-
 /// A page without its code blocks.
 fn prose(page: &Path) -> String {
     read(page).split("```").step_by(2).collect()
@@ -48,12 +42,15 @@ fn anchors(prose: &str) -> impl Iterator<Item = String> {
     })
 }
 
-/// The shell and MQSC blocks of all pages, by `PAGE/HEADING.N.LANGUAGE`.
+/// The shell and MQSC blocks of the pages that scenarios follow, by `PAGE/HEADING.N.LANGUAGE`.
 fn blocks() -> BTreeMap<String, String> {
     let mut blocks = BTreeMap::new();
-    for page in pages() {
-        let name = page.file_stem().unwrap().to_str().unwrap();
-        let text = read(&page);
+    for name in [
+        "operate/containers",
+        "operate/kubernetes",
+        "reference/authority",
+    ] {
+        let text = read(repository(&format!("docs/{name}.md")));
         let mut parts = text.split("```");
         let (mut heading, mut number) = (String::new(), 0);
         while let (Some(before), Some(block)) = (parts.next(), parts.next()) {
@@ -72,12 +69,8 @@ fn blocks() -> BTreeMap<String, String> {
     blocks
 }
 
-fn run_scenario(name: &str) {
-    run_scenario_with(name, &[]);
-}
-
 /// The scenario finds `tools` in `~/tools`.
-fn run_scenario_with(name: &str, tools: &[&str]) {
+fn run_scenario(name: &str, tools: &[&str]) {
     let home = Home::new();
     let links = home.directory.path().join("tools");
     for tool in tools {
@@ -102,38 +95,13 @@ fn run_scenario_with(name: &str, tools: &[&str]) {
 }
 
 #[test]
-fn the_examples_for_one_node_work_as_printed() {
-    run_scenario("one_node");
-}
-
-#[test]
-fn the_dead_letter_examples_work_as_printed() {
-    run_scenario("dead_letters");
-}
-
-#[test]
-fn the_runbook_and_the_cluster_examples_work_as_printed() {
-    run_scenario("cluster");
-}
-
-#[test]
 fn regression_the_import_guide_closes_imported_queues_and_keeps_replies_working() {
-    run_scenario("import");
+    run_scenario("import", &[]);
 }
 
 #[test]
-fn the_membership_and_backup_procedures_work_as_printed() {
-    run_scenario("nodes");
-}
-
-#[test]
-fn the_uniform_cluster_examples_work_as_printed() {
-    run_scenario("uniform");
-}
-
-#[test]
-fn the_scaling_procedures_work_as_printed() {
-    run_scenario("scaling");
+fn applications_read_only_their_queues_in_every_topology() {
+    run_scenario("topologies", &[]);
 }
 
 #[test]
@@ -146,7 +114,7 @@ fn the_kubernetes_procedures_work_as_printed() {
         "helm",
         "jq",
     ];
-    run_scenario_with("kubernetes/main", &tools);
+    run_scenario("kubernetes/main", &tools);
 }
 
 #[test]
@@ -154,28 +122,7 @@ fn the_image_survives_a_rolling_restart_when_built_as_printed() {
     if !nix::unistd::Uid::effective().is_root() {
         return ferrymq_tests::skip::skipped("it needs root");
     }
-    run_scenario_with("image", &["podman", "runc", "catatonit"]);
-}
-
-#[test]
-fn every_block_of_commands_is_run_or_listed_with_a_reason() {
-    let directory = repository(SCENARIOS);
-    let scripts: String = files(&directory, "sh").iter().map(read).collect();
-    let mut missing = blocks();
-    missing
-        .retain(|name, _| !scripts.contains(&format!("doc {}", name.rsplit_once('.').unwrap().0)));
-    let list = read(directory.join("not_run.txt"));
-    for line in list.lines().filter(|line| !line.starts_with('#')) {
-        let (prefix, _reason) = line.split_once(' ').unwrap();
-        let before = missing.len();
-        missing.retain(|name, _| !name.starts_with(prefix));
-        assert!(missing.len() < before, "remove {prefix} from not_run.txt");
-    }
-    assert!(
-        missing.is_empty(),
-        "add to {SCENARIOS}: {:#?}",
-        missing.keys()
-    );
+    run_scenario("image", &["podman", "runc", "catatonit"]);
 }
 
 #[test]
@@ -189,86 +136,9 @@ fn the_readme_shows_lines_of_a_tested_example() {
 }
 
 #[test]
-fn the_index_lists_every_page() {
-    let index = read(repository("docs/README.md"));
-    let docs = repository("docs");
-    for page in files(&docs, "md") {
-        let name = page.strip_prefix(&docs).unwrap().to_str().unwrap();
-        let is_exempt = name == "README.md" || name.starts_with("adr/");
-        let is_listed = index.contains(&format!("]({name})"));
-        assert!(is_exempt || is_listed, "add {name} to docs/README.md");
-    }
-}
-
-#[test]
-fn regression_the_manual_states_what_operators_once_missed() {
-    for (page, statement) in [
-        (
-            "channels",
-            "[ends the open connections](security.md#open-connections)",
-        ),
-        ("tls", "on server-connection and AMQP channels"),
-        (
-            "messaging",
-            "a deep backlog is read from disk and drains more slowly",
-        ),
-        ("scaling", "cannot leave a suspended member"),
-        ("concepts", "## Choose a topology"),
-        ("backup", "## Testing a restore"),
-        ("backup", "uniform cluster"),
-        ("glossary", "uniform cluster"),
-        ("runbook", "uniform cluster"),
-        ("../CHANGELOG", "[uniform clusters]"),
-    ] {
-        let text = read(repository(&format!("docs/{page}.md"))).to_lowercase();
-        assert!(
-            text.contains(&statement.to_lowercase()),
-            "{page}.md lacks {statement:?}"
-        );
-    }
-}
-
-#[test]
-fn regression_the_manual_lacks_the_phrases_that_readers_could_not_follow() {
-    for (page, phrase) in [
-        ("scaling", "the first member of a new one does"),
-        ("machine-faults", "lacks to two segments"),
-        ("machine-faults", "So can one that fills the disk"),
-    ] {
-        let text = read(repository(&format!("docs/{page}.md")));
-        assert!(!text.contains(phrase), "{page}.md has {phrase:?}");
-    }
-}
-
-#[test]
-fn the_manual_names_no_commit_and_no_past_run() {
-    let is_commit = |word: &str| {
-        word.len() == 7
-            && word != "ed25519"
-            && word
-                .bytes()
-                .all(|it| matches!(it, b'0'..=b'9' | b'a'..=b'f'))
-            && word.contains(char::is_alphabetic)
-            && word.contains(char::is_numeric)
-    };
-    for page in pages()
-        .iter()
-        .filter(|it| !it.starts_with(repository("docs/adr")))
-    {
-        let text = prose(page).to_lowercase();
-        let commit = text
-            .split(|c: char| !c.is_alphanumeric())
-            .find(|it| is_commit(it));
-        let remarks = ["earlier build", "ran beside", "not part of this repository"];
-        let remark = remarks.into_iter().find(|it| text.contains(it));
-        assert_eq!(commit.or(remark), None, "{}", page.display());
-    }
-}
-
-#[test]
 fn the_generated_references_are_current() {
     let script = format!(
-        r#"python3 '{}' --check "$(command -v ferrymq)""#,
+        r#"python3 -B '{}' --check "$(command -v ferrymq)""#,
         repository("docs/reference/generate.py").display()
     );
     shell::run(&Home::new(), &script);
@@ -294,76 +164,6 @@ fn every_command_has_a_man_page() {
     let page = read(directory.join("ferrymq-dlq-retry.1")).replace(r"\-", "-");
     assert_has(&page, "[--dry-run]");
     assert_has(&page, "[--expect <N>]");
-}
-
-#[test]
-fn every_alert_has_a_runbook_entry() {
-    let names_after = |file: &str, prefix: &str| -> BTreeSet<String> {
-        read(repository(file))
-            .lines()
-            .filter_map(|line| Some(line.trim().strip_prefix(prefix)?.to_owned()))
-            .collect()
-    };
-    let alerts = names_after("deploy/prometheus/rules.yml", "- alert: ");
-    let mut entries = names_after("docs/runbook.md", "### ");
-    entries.retain(|heading| heading.starts_with("FerryMQ"));
-    assert!(!alerts.is_empty());
-    assert_eq!(entries, alerts);
-}
-
-#[test]
-fn every_link_leads_to_a_file_and_a_heading() {
-    let others = [
-        "ARCHITECTURE.md",
-        "CHANGELOG.md",
-        "CONTRIBUTING.md",
-        "clients/python/README.md",
-        "clients/spring-boot/README.md",
-        "tests/README.md",
-    ];
-    assert_no_broken_link(pages().into_iter().chain(others.map(repository)));
-}
-
-#[test]
-fn the_packaged_manual_has_no_dead_link() {
-    let home = Home::new();
-    let script = repository("deploy/packages/documents.sh");
-    shell::run(&home, &format!("'{}' 'the manual'", script.display()));
-    let manual = home.directory.path().join("the manual");
-    assert_no_broken_link(files(&manual, "md"));
-    let index = read(manual.join("docs/README.md"));
-    assert_has(&index, "](../clients/python/README.md)");
-    assert_has(&index, "(`CONTRIBUTING.md` in the repository)");
-    // These keep all their links, because users need the examples and the chart.
-    for page in ["applications", "deployment", "getting-started"] {
-        let page = format!("docs/{page}.md");
-        assert_eq!(read(manual.join(&page)), read(repository(&page)));
-    }
-}
-
-fn assert_no_broken_link(pages: impl IntoIterator<Item = PathBuf>) {
-    let mut broken = Vec::new();
-    for page in pages {
-        let text = prose(&page);
-        let links = text
-            .split("](")
-            .skip(1)
-            .map(|rest| rest.split_once(')').unwrap().0);
-        for link in links.filter(|link| !link.contains("://")) {
-            let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
-            let target = if file.is_empty() {
-                page.clone()
-            } else {
-                page.with_file_name(file)
-            };
-            let found = target.exists()
-                && (anchor.is_empty() || anchors(&prose(&target)).any(|known| known == anchor));
-            if !found {
-                broken.push(format!("{}: {link}", page.display()));
-            }
-        }
-    }
-    assert!(broken.is_empty(), "{broken:#?}");
 }
 
 /// The rule and invariant ids in a line: in a test's name, or in a comment.
@@ -397,7 +197,7 @@ fn cited_ids(line: &str) -> Vec<String> {
 
 #[test]
 fn every_cited_rule_and_invariant_is_stated() {
-    let page = read(repository("docs/durability.md"));
+    let page = read(repository("docs/internals/durability.md"));
     let mut cited = BTreeMap::new();
     for (directory, extension) in [
         ("crates", "rs"),
@@ -416,12 +216,15 @@ fn every_cited_rule_and_invariant_is_stated() {
     }
     assert!(["U7", "C1", "T2"].iter().all(|id| cited.contains_key(*id)));
     cited.retain(|id, _| !page.contains(&format!("\n| {id} | ")));
-    assert!(cited.is_empty(), "add to docs/durability.md: {cited:#?}");
+    assert!(
+        cited.is_empty(),
+        "add to docs/internals/durability.md: {cited:#?}"
+    );
 }
 
 #[test]
 fn every_rule_and_invariant_has_its_own_id() {
-    let page = read(repository("docs/durability.md"));
+    let page = read(repository("docs/internals/durability.md"));
     let first_cells = page.lines().filter_map(|line| line.split('|').nth(1));
     let mut seen = BTreeSet::new();
     for id in first_cells.flat_map(|cell| cited_ids(&format!("// invariant {cell}"))) {

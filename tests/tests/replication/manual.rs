@@ -1,43 +1,33 @@
-//! Runs the commands of docs/high-availability.md as printed, with local addresses.
+//! The procedures of docs/reference/replication.md and docs/operate/recover.md, with faults between their steps.
 
 use ferrymq_tests::command_line::{Home, check};
 
 use crate::operating::shell;
 
-/// An overloaded machine can cause an election at any time, during which a command is refused.
-fn repeated(line: &str) -> String {
-    if line.ends_with('&') {
-        return format!("{line}\n");
-    }
-    format!("until {line}; do sleep 0.1; done\n")
-}
-
-/// The page's shell blocks. A new one fails all tests until one of them runs it.
-fn blocks() -> [String; 13] {
-    let page = std::fs::read_to_string(shell::repository("docs/high-availability.md"))
-        .expect("read the page");
-    let blocks = page.split("```sh\n").skip(1).map(|rest| {
-        rest.split_once("```")
-            .expect("the end of the block")
-            .0
-            .lines()
-            .map(repeated)
-            .collect::<String>()
-    });
-    blocks
-        .collect::<Vec<_>>()
-        .try_into()
-        .expect("the expected number of blocks")
+/// Repeats each command until it succeeds: an overloaded machine can cause an election at any time.
+fn repeated(commands: &[&str]) -> String {
+    let repeat = |line: &&str| {
+        if line.ends_with('&') {
+            format!("{line}\n")
+        } else {
+            format!("until {line}; do sleep 0.1; done\n")
+        }
+    };
+    commands.iter().map(repeat).collect()
 }
 
 #[test]
 fn init_and_dev_create_replicated_clusters() {
-    let [init, dev, ..] = blocks();
+    let init =
+        repeated(&["ferrymq init cluster --hosts mq1.example.com,mq2.example.com,mq3.example.com"]);
     // Until `dev` has written its context, a command would go to the default port.
-    let dev = dev.replace(
-        " &\n",
-        " --port 0 >dev.out &\neventually 'grep context dev.out'\n",
-    );
+    let dev = repeated(&[
+        "ferrymq dev --nodes 3 --replicas 3 --ephemeral --port 0 >dev.out &",
+        "grep -q context dev.out",
+        "ferrymq put ORDERS 'on three disks'",
+        "ferrymq replica switch QM1",
+        "ferrymq get ORDERS",
+    ]);
     let home = Home::new();
     let out = shell::run(
         &home,
@@ -71,24 +61,36 @@ fn init_and_dev_create_replicated_clusters() {
 
 #[test]
 fn the_procedures_keep_a_message_from_conversion_to_forced_recovery() {
-    let [
-        _,
-        _,
-        convert,
-        partners,
-        status,
-        switch,
-        rebuild,
-        replace,
-        recover,
-        ..,
-    ] = blocks();
-    let partners = (1..=3).fold(partners, |text, n| {
-        text.replace(
-            &format!("mq{n}.example.com(1414)"),
-            &format!("127.0.0.1($((port + {n} - 1)))"),
-        )
-    });
+    let convert = repeated(&[
+        "ferrymq mqsc QM1 -e 'ALTER QMGR REPLICAS(node1,node2,node3)'",
+        "ferrymq replica status QM1 --wait",
+    ]);
+    let partners = repeated(&[
+        r#"all="CONNAME('127.0.0.1($port),127.0.0.1($((port + 1))),127.0.0.1($((port + 2)))')""#,
+        r#"peer="SSLPEER('OU=Nodes,O=FerryMQ')""#,
+        r#"ferrymq mqsc QM1 -e "ALTER CHANNEL(APP.SVRCONN) CHLTYPE(CLNTCONN) $all $peer""#,
+        r#"ferrymq mqsc QM1 -e "ALTER CHANNEL(APP.ANY.SVRCONN) CHLTYPE(CLNTCONN) $peer""#,
+        r#"ferrymq mqsc QM2 -e "ALTER CHANNEL(QM2.TO.QM1) CHLTYPE(SDR) $all $peer""#,
+        r#"ferrymq mqsc QM2 -e "ALTER CHANNEL(QM1.TO.QM2) CHLTYPE(RCVR) $peer""#,
+        r#"ferrymq mqsc QM3 -e "ALTER CHANNEL(QM3.TO.QM1) CHLTYPE(SDR) $all $peer""#,
+        r#"ferrymq mqsc QM3 -e "ALTER CHANNEL(QM1.TO.QM3) CHLTYPE(RCVR) $peer""#,
+        "ferrymq ccdt export >ccdt.json",
+    ]);
+    let status = repeated(&[
+        "ferrymq replica status",
+        "ferrymq mqsc QM1 -e 'DISPLAY QMSTATUS'",
+    ]);
+    let switch = repeated(&["ferrymq replica switch QM1 --to node2"]);
+    let rebuild = repeated(&[
+        "ferrymq cluster token --replace node3 --out node3.token",
+        "ferrymq serve --config ferrymq.toml --join-token-file node3.token &",
+        "ferrymq replica status --wait",
+    ]);
+    let replace = repeated(&[
+        "ferrymq replica replace node3 --with node4",
+        "ferrymq replica status --wait",
+    ]);
+    let recover = repeated(&["ferrymq replica recover QM1 --from node1 --yes"]);
     let script = format!(
         r#"
         ferrymq init c --nodes 4 --port $port
@@ -173,9 +175,20 @@ const THREE_NODES: &str = r#"
     eventually "rm -rf ~/backup; ferrymq backup create ~/backup -o json | tr -d ' \n' | grep '\"current\":true}$'"
 "#;
 
-/// The blocks of "Two disks lost" for a stopped node1, with `between` before the other nodes join. Then node1 fails too.
+/// Rebuilds the cluster from a stopped node1, with `between` before the other nodes join. Then node1 fails too.
 fn rebuild_from_node1(between: &str) -> String {
-    let [.., recover, join, check, _] = blocks();
+    let recover = repeated(&[
+        "ferrymq cluster recover --config ferrymq.toml --yes",
+        "ferrymq serve --config ferrymq.toml &",
+        "ferrymq replica recover QM1 --from node1 --yes",
+        "ferrymq replica recover QM2 --from node1 --yes",
+        "ferrymq replica recover QM3 --from node1 --yes",
+    ]);
+    let join = repeated(&[
+        "ferrymq cluster token --replace node2 --out node2.token",
+        "ferrymq serve --config ferrymq.toml --join-token-file node2.token &",
+    ]);
+    let check = repeated(&["ferrymq replica status --wait", "ferrymq cluster health"]);
     let join_third = join.replace("node2", "node3");
     format!(
         r#"
@@ -264,8 +277,7 @@ fn regression_a_cluster_that_lost_two_disks_is_rebuilt_from_the_third() {
 
 #[test]
 fn regression_one_backup_rebuilds_a_cluster_that_lost_all_disks() {
-    let [.., restore] = blocks();
-    let restore = restore.replace("/backup/2026-12-01", "~/backup");
+    let restore = "ferrymq backup restore ~/backup data --definitions\n";
     let script = format!(
         "{THREE_NODES}crash 1 2 3; rm -r c/node?/data; cd c/node1\n{restore}{}",
         rebuild_from_node1("")

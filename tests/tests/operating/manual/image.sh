@@ -1,4 +1,4 @@
-# docs/deployment.md: the image, as three nodes in one Podman pod that has no network but its own loopback.
+# docs/operate/containers.md: the image, as three nodes in one Podman pod that has no network but its own loopback.
 
 set -o pipefail
 # Its own storage, so that the machine's containers and images are not touched.
@@ -15,7 +15,7 @@ finish() {
 trap finish EXIT
 
 ln -s "$REPOSITORY/deploy" deploy
-doc deployment/container-image.1 /tmp/ ~/ 'docker build' 'podman build --pull=never --network none'
+doc operate/containers/build-the-image.1 /tmp/ ~/ 'docker build' 'podman build --pull=never --network none'
 
 cp deploy/compose/setup.sh .
 sh setup.sh

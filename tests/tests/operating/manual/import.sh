@@ -22,18 +22,18 @@ import HR.CLOSED -o json && exit 1
 jq -r .error.message ~/out | grep -F "$(inherited HR.CLOSED)"
 ferrymq config export | diff before -
 echo 'DEFINE QLOCAL(HR.PLAIN)' | ferrymq config import --from ibm /dev/stdin 2>&1 | grep 'sets no authority records'
-doc definitions/from-ibm-mq.2
+doc reference/authority/remove-the-broad-grants-of-init.1
 import HR.CLOSED
 [[ $(<~/out) != *warning* ]]
 application_reads cluster ORDERS
 app put HR.CLOSED@QM1 forged -m QM2 --persistent
 eventually 'depth DEAD.LETTER.QUEUE 1'
 depth HR.CLOSED 0
-$(grep -oP 'ferrymq cert client [^`]+' "$REPOSITORY/docs/authority.md") --dir cluster/certs --out clerk
+$(grep -oP 'ferrymq cert client [^`]+' "$REPOSITORY/docs/reference/authority.md") --dir cluster/certs --out clerk
 ferrymq put HR.CLOSED salary --channel APP.SVRCONN --cert clerk.crt --key clerk.key
 
 # Requests and replies still cross in both directions, with both ends closed.
-FERRYMQ_QMGR=QM2 doc definitions/from-ibm-mq.2
+FERRYMQ_QMGR=QM2 doc reference/authority/remove-the-broad-grants-of-init.1
 round_trip() {
     app reply ORDERS --echo --count 1 -m "$2" &
     app request "ORDERS.$2" ping --wait 60s -m "$1" | grep ping

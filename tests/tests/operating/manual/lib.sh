@@ -1,4 +1,4 @@
-# Helpers of the scenarios. They run in an empty directory, with $REPOSITORY set and each code block of the manual in
+# Helpers of the scenarios. They run in an empty directory, with $REPOSITORY set and the code blocks of their pages in
 # blocks/PAGE/HEADING.N.sh or .mqsc, where N counts the blocks under that heading.
 
 # doc PAGE/HEADING.N [OLD NEW]...: runs a block after replacing placeholders, and leaves its output in ~/out.
@@ -18,6 +18,7 @@ doc() {
     rm -f ~/out
     if [[ $file == *.mqsc ]]; then ferrymq mqsc <<<"$text"; else eval "$text"; fi >>~/out
 }
+touch ~/out
 exec 3>&1
 trap 'tail -n 40 ~/out >&3' EXIT
 
@@ -25,15 +26,9 @@ printed() { grep -qF -- "$1" ~/out; }
 mqsc() { ferrymq mqsc -e "$@"; }
 depth() { mqsc "DISPLAY QLOCAL($1) CURDEPTH" | grep -F "CURDEPTH($2)"; }
 
-# fail TIMES CAUSE QUEUE [PUT OPTIONS]...: puts to the queue, then backs out that many gets.
-fail() {
-    ferrymq put "$3" order --persistent "${@:4}"
-    for _ in $(seq "$1"); do ferrymq get "$3" --rollback --cause "$2" --wait 60s; done
-}
-
-# create_cluster NODES: writes cluster/, with small journals that are quick to create, and connects as its administrator.
+# create_cluster NODES [OPTION]...: writes cluster/, with small journals that are quick to create, and connects as its administrator.
 create_cluster() {
-    ferrymq init cluster --hosts "$(yes $host | head -"$1" | paste -sd,)" --port $port
+    ferrymq init cluster --hosts "$(yes $host | head -"$1" | paste -sd,)" --port $port "${@:2}"
     sed -i 's/^\[storage\]/&\nmax_message = "1MiB"\nsegment = "2MiB"\njournal = "16MiB"/' cluster/node?/ferrymq.toml
     # No spontaneous elections on an overloaded machine.
     elect_after 20s cluster

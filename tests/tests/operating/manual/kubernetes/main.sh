@@ -1,4 +1,4 @@
-# docs/deployment.md and docs/scaling.md: the Helm chart as the packages have it, on one API server.
+# docs/operate/kubernetes.md: the Helm chart as the packages have it, on one API server.
 
 set -o pipefail
 here=$(dirname "${BASH_SOURCE[0]}")

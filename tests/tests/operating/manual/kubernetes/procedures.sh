@@ -2,7 +2,7 @@
 
 namespace=ferrymq
 net=127.$((192 | $$ >> 8 & 63)).$(($$ & 255))
-sed -i "s/mq-\([0-9]\)\.mq\.ferrymq\.svc/$net.1\1/g" blocks/{deployment,scaling}/*
+sed -i "s/mq-\([0-9]\)\.mq\.ferrymq\.svc/$net.1\1/g" blocks/operate/kubernetes/*
 { python3 "$here/kubelet.py" $host $net || kill $$; } &>kubelet.log &
 
 rolled_out() { kubectl -n ferrymq rollout status statefulset/mq; }
@@ -26,7 +26,7 @@ extraConfig: |
   election_timeout = "10s"
   heartbeat = "300ms"
 END
-doc deployment/kubernetes.1 'init cluster' 'init cluster --uniform --replicas 1' replicas=3, '' 'helm install' 'helm install -f values.yaml'
+doc operate/kubernetes/install.1 'init cluster' 'init cluster --uniform --replicas 1' replicas=3, '' 'helm install' 'helm install -f values.yaml'
 api api/v1/namespaces/ferrymq/persistentvolumeclaims -H Content-Type:application/yaml --data-binary @- >/dev/null <<'END'
 metadata: {name: mq-backup}
 spec: {accessModes: [ReadWriteMany], resources: {requests: {storage: 50Gi}}}
@@ -38,10 +38,10 @@ has pods/mq-0 '[.spec | .initContainers[], .containers[] | .env[1].value] == ["2
 has serviceaccounts/mq '.metadata.annotations.role == "backup"'
 pods=$(pod_ids)
 
-refused '"Enlarge the volumes" in docs/deployment.md' upgrade --set storage.size=50Gi
-doc deployment/enlarge-the-volumes.1
+refused '"Enlarge the volumes" in docs/operate/kubernetes.md' upgrade --set storage.size=50Gi
+doc operate/kubernetes/enlarge-the-volumes.1
 rolled_out
-doc scaling/scale-up-in-kubernetes.1
+doc operate/kubernetes/scale-up.1
 printed 'Do not use `helm rollback`'
 has persistentvolumeclaims '[.items[].spec.resources.requests.storage] | length == 5 and unique == ["50Gi"]'
 
@@ -52,7 +52,7 @@ helm rollback mq -n ferrymq
 eventually '! objects pods/mq-3'
 upgrade --set nodes=4
 rolled_out
-doc scaling/scale-down-in-kubernetes.1
+doc operate/kubernetes/scale-down.1
 at 0 get ORDERS --wait 120s | grep 'from QM4'
 [ "$(pod_ids)" = "$pods" ]
 
@@ -73,17 +73,17 @@ upgrade --set image=other,updateStrategy=OnDelete | grep 'until you delete it'
 eventually "stateful_set '.status.observedGeneration == .metadata.generation and .status.readyReplicas == 2'"
 refused 'would stop mq-2 while mq-1 is not ready' upgrade --set updateStrategy=RollingUpdate
 [ "$(pod_ids)" = "$pods" ]
-doc deployment/upgrade-in-kubernetes.1 OLD_IMAGE "$image"
+doc operate/kubernetes/upgrade.1 OLD_IMAGE "$image"
 rolled_out
 [ "$(pod_ids | jq -c 'del(.[1])')" = "$(jq -c 'del(.[1])' <<<"$pods")" ]
 
 at 2 mqsc -e 'DEFINE QLOCAL(KEPT) UNIFORM(NO)'
 at 2 put KEPT restored --persistent
 # One member's backup is no consistent cut of a uniform cluster.
-doc deployment/back-up-and-restore-a-pod.1 /backup ~/pods/mq-2/backup '-m QM3' '-m QM3 || [ $? = 3 ]'
-doc deployment/replace-a-lost-volume.1
+doc operate/kubernetes/back-up-and-restore-a-pod.1 /backup ~/pods/mq-2/backup '-m QM3' '-m QM3 || [ $? = 3 ]'
+doc operate/kubernetes/replace-a-lost-volume.1
 at 2 mqsc -e 'DISPLAY QLOCAL(KEPT) CURDEPTH' | grep -F 'CURDEPTH(0)'
-doc deployment/back-up-and-restore-a-pod.2
+doc operate/kubernetes/back-up-and-restore-a-pod.2
 at 2 get KEPT | grep restored
 
 # issue N CA_DIRECTORY: writes the Secret of mq-N as cert-manager does, with only the issuer in ca.crt.
@@ -93,7 +93,7 @@ issue() {
 }
 for n in 0 1 2; do issue $n cluster/certs; done
 store configmap mq-ca --from-file cluster/certs/ca.crt
-sed -n '/^```yaml/,/^```$/{/^```/!p}' docs/deployment.md >example.yaml
+sed -n '/^```yaml/,/^```$/{/^```/!p}' docs/reference/deployment.md >example.yaml
 upgrade -f example.yaml --set external.host=mq.example.com,serviceMonitor.enabled=true
 rolled_out
 has services/mq-external '.spec.externalTrafficPolicy == "Local"'
