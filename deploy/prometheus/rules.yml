@@ -8,24 +8,28 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.dlq }} at {{ $labels.qmgr }} has held dead letters for 15 minutes. Run ferrymq dlq groups."
+          runbook: docs/reference/alerts.md#ferrymqdeadletterspresent
 
       - alert: FerryMQDeadLettersGrowing
         expr: ferrymq_alert{alert="growing"} == 1
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.queue }} at {{ $labels.qmgr }} fills faster than it drains. Run ferrymq dlq groups."
+          runbook: docs/reference/alerts.md#ferrymqdeadlettersgrowing
 
       - alert: FerryMQHighValueDeadLetter
         expr: ferrymq_alert{alert="urgent"} == 1
         labels: {severity: emergency}
         annotations:
           summary: "A dead letter on {{ $labels.queue }} at {{ $labels.qmgr }} matched a rule with ALERT(YES). Run ferrymq dlq alerts."
+          runbook: docs/reference/alerts.md#ferrymqhighvaluedeadletter
 
       - alert: FerryMQDeadLetterHandling
         expr: ferrymq_alert{alert!~"unattended|growing|urgent|unordered"} == 1
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.queue }} at {{ $labels.qmgr }} has the alert {{ $labels.alert }}. Run ferrymq dlq alerts."
+          runbook: docs/reference/alerts.md#ferrymqdeadletterhandling
 
   - name: ferrymq-messaging
     rules:
@@ -34,6 +38,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.queue }} at {{ $labels.qmgr }} delivers JMS groups in any order. Set its ORDERKEY."
+          runbook: docs/reference/alerts.md#ferrymqgroupsunordered
 
       - alert: FerryMQQueueNearFull
         expr: ferrymq_queue_depth > 0.8 * ferrymq_queue_max_depth or ferrymq_subscription_fill_ratio > 0.8
@@ -41,6 +46,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.subscription }}Subscription {{ . }}{{ else }}{{ $labels.queue }}{{ end }} at {{ $labels.qmgr }} is over 80% full. Check its consumers or raise MAXDEPTH."
+          runbook: docs/reference/alerts.md#ferrymqqueuenearfull
 
       # A consumer that polls keeps no handle. Dead letters and held channels have their own alerts.
       - alert: FerryMQBacklogWithoutConsumer
@@ -52,6 +58,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.subscription }}Subscription {{ . }}{{ else }}{{ $labels.queue }}{{ end }} at {{ $labels.qmgr }} has messages older than 15 minutes and no consumer. Start its application."
+          runbook: docs/reference/alerts.md#ferrymqbacklogwithoutconsumer
 
       # The range bridges the connection attempts between two retries.
       - alert: FerryMQChannelDown
@@ -60,6 +67,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.channel }} at {{ $labels.qmgr }} is retrying or stopped. Run DISPLAY CHSTATUS."
+          runbook: docs/reference/alerts.md#ferrymqchanneldown
 
       - alert: FerryMQTransmissionHeld
         expr: max_over_time(ferrymq_transmission_held[90s]) == 1
@@ -67,6 +75,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No channel is sending the messages on {{ $labels.queue }} at {{ $labels.qmgr }}: {{ $labels.cause }}{{ with $labels.message_id }} {{ . }}{{ end }}. Run ferrymq cluster health."
+          runbook: docs/reference/alerts.md#ferrymqtransmissionheld
 
       # A busy channel nearly always has a batch in doubt.
       - alert: FerryMQChannelInDoubt
@@ -75,12 +84,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.channel }} at {{ $labels.qmgr }} has an unconfirmed batch and makes no progress. Check its partner."
+          runbook: docs/reference/alerts.md#ferrymqchannelindoubt
 
       - alert: FerryMQXaBranchInDoubt
         expr: ferrymq_xa_oldest_branch_age_seconds > 600 or ferrymq_xa_branches{state="heuristic"} > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.qmgr }} has an XA branch that its transaction manager has not finished. Run ferrymq xa list."
+          runbook: docs/reference/alerts.md#ferrymqxabranchindoubt
 
       - alert: FerryMQMessagesUnaccounted
         expr: ferrymq_conservation_imbalance != 0
@@ -88,6 +99,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The message counts of {{ $labels.qmgr }} do not balance. Keep its log and report the defect."
+          runbook: docs/reference/alerts.md#ferrymqmessagesunaccounted
 
   - name: ferrymq-replicas
     rules:
@@ -97,6 +109,7 @@ groups:
         labels: {severity: emergency}
         annotations:
           summary: "{{ $labels.qmgr }} has no majority of replicas and is unavailable. Run ferrymq replica status."
+          runbook: docs/reference/alerts.md#ferrymqreplicaquorumlost
 
       - alert: FerryMQReplicaNotInSync
         expr: min by (job, qmgr, replica) (ferrymq_replica_in_sync) == 0
@@ -104,6 +117,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The replica of {{ $labels.qmgr }} on {{ $labels.replica }} is down or behind. Run ferrymq replica status."
+          runbook: docs/reference/alerts.md#ferrymqreplicanotinsync
 
       # The second part is for a fault that a node counted before its first scrape.
       - alert: FerryMQReplicaStoreFault
@@ -111,12 +125,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The replica of {{ $labels.qmgr }} on {{ $labels.node }} was found {{ $labels.kind }}. Check its rebuild and the node's disk and memory."
+          runbook: docs/reference/alerts.md#ferrymqreplicastorefault
 
       - alert: FerryMQFrequentFailovers
         expr: max by (job, qmgr) (changes(ferrymq_replica_epoch[15m])) > 5
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.qmgr }} changed its active replica more than five times in 15 minutes. Check disks, network and CPU."
+          runbook: docs/reference/alerts.md#ferrymqfrequentfailovers
 
   - name: ferrymq-nodes
     rules:
@@ -126,6 +142,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot be scraped. Check the node and metrics.peers."
+          runbook: docs/reference/alerts.md#ferrymqscrapefailing
 
       - alert: FerryMQMemberDown
         expr: min by (job, member) (ferrymq_cluster_member_up) == 0
@@ -133,6 +150,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.member }} is unreachable from another node. Run ferrymq cluster health."
+          runbook: docs/reference/alerts.md#ferrymqmemberdown
 
       - alert: FerryMQNoQuorum
         expr: ferrymq_raft_has_quorum == 0
@@ -140,6 +158,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.node }} has no majority and cannot change definitions. Run ferrymq cluster health."
+          runbook: docs/reference/alerts.md#ferrymqnoquorum
 
       - alert: FerryMQQueueManagerDown
         expr: ferrymq_qmgr_up == 0
@@ -147,6 +166,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.qmgr }} is down. Read the log of {{ $labels.node }}."
+          runbook: docs/reference/alerts.md#ferrymqqueuemanagerdown
 
       - alert: FerryMQDegraded
         expr: ferrymq_degraded == 1
@@ -154,6 +174,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The {{ $labels.check }} check of {{ $labels.node }} reports a problem. Read /readyz."
+          runbook: docs/reference/alerts.md#ferrymqdegraded
 
       - alert: FerryMQDiskLow
         expr: ferrymq_disk_free_bytes < 2 * 1024 ^ 3
@@ -161,6 +182,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.node }} has less than 2 GiB free. Drain its queues or add space."
+          runbook: docs/reference/alerts.md#ferrymqdisklow
 
       - alert: FerryMQSlowCommits
         expr: histogram_quantile(0.99, sum by (job, qmgr, le) (rate(ferrymq_commit_seconds_bucket[5m]))) > 0.5
@@ -168,12 +190,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Over 1% of the commits of {{ $labels.qmgr }} take more than 500 ms. Check its disks and network."
+          runbook: docs/reference/alerts.md#ferrymqslowcommits
 
       - alert: FerryMQSignInsRefused
         expr: increase(ferrymq_sign_ins_refused_total[5m]) > 20
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.node }} refused over 20 {{ $labels.interface }} sign-ins in five minutes. Run ferrymq log audit."
+          runbook: docs/reference/alerts.md#ferrymqsigninsrefused
 
       # For queue managers that exist now and existed a day ago. The backup of a node that is down still counts.
       - alert: FerryMQBackupOverdue
@@ -185,6 +209,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.qmgr }} has had no current backup for a day. Check the job that makes it."
+          runbook: docs/reference/alerts.md#ferrymqbackupoverdue
 
       - alert: FerryMQUpgradeUnconfirmed
         expr: max by (job) (ferrymq_upgrade_unconfirmed) == 1
@@ -192,6 +217,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The upgrade of {{ $labels.job }} has been unconfirmed for three days. Run ferrymq cluster upgrade."
+          runbook: docs/reference/alerts.md#ferrymqupgradeunconfirmed
 
       - alert: FerryMQMemoryLow
         expr: ferrymq_memory_used_bytes > 0.6 * ferrymq_memory_limit_bytes
@@ -199,12 +225,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.node }} uses over 60% of its memory limit, and refuses puts at 70%. Drain its queues or raise the limit."
+          runbook: docs/reference/alerts.md#ferrymqmemorylow
 
       - alert: FerryMQMemoryRefusesPuts
         expr: increase(ferrymq_memory_refused_puts_total[5m]) > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.node }} has refused puts for lack of memory. Drain its queues or raise the limit."
+          runbook: docs/reference/alerts.md#ferrymqmemoryrefusesputs
 
       # Short-lived certificates and lists alert in the last quarter and the last tenth of their lifetime.
       - alert: FerryMQCertificateExpiresIn30Days
@@ -214,6 +242,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Renew {{ $labels.subject }} on {{ $labels.node }}."
+          runbook: docs/reference/alerts.md#ferrymqcertificateexpiresin30days
 
       - alert: FerryMQCertificateExpiresIn7Days
         expr: >-
@@ -222,6 +251,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Renew {{ $labels.subject }} on {{ $labels.node }}."
+          runbook: docs/reference/alerts.md#ferrymqcertificateexpiresin7days
 
       - alert: FerryMQRevocationListDue
         expr: >-
@@ -230,6 +260,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Fetch the current revocation list of {{ $labels.issuer }} for {{ $labels.node }}."
+          runbook: docs/reference/alerts.md#ferrymqrevocationlistdue
 
       - alert: FerryMQRevocationListExpiring
         expr: >-
@@ -238,6 +269,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The revocation list of {{ $labels.issuer }} on {{ $labels.node }} is nearly outdated. The node then refuses new connections."
+          runbook: docs/reference/alerts.md#ferrymqrevocationlistexpiring
 
       - alert: FerryMQTlsReloadFailed
         expr: ferrymq_tls_reload_failed == 1
@@ -245,3 +277,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.node }} refused its new TLS files. Look for FMQ9047E in its log."
+          runbook: docs/reference/alerts.md#ferrymqtlsreloadfailed

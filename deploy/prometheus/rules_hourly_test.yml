@@ -14,13 +14,13 @@ tests:
         eval_time: 120h
         exp_alerts:
           - exp_labels: {severity: warning, node: "node1", subject: "CN=QM1"}
-            exp_annotations: {summary: "Renew CN=QM1 on node1."}
+            exp_annotations: {summary: "Renew CN=QM1 on node1.", runbook: "docs/reference/alerts.md#ferrymqcertificateexpiresin30days"}
       - {alertname: FerryMQCertificateExpiresIn7Days, eval_time: 143h, exp_alerts: []}
       - alertname: FerryMQCertificateExpiresIn7Days
         eval_time: 144h
         exp_alerts:
           - exp_labels: {severity: critical, node: "node1", subject: "CN=QM1"}
-            exp_annotations: {summary: "Renew CN=QM1 on node1."}
+            exp_annotations: {summary: "Renew CN=QM1 on node1.", runbook: "docs/reference/alerts.md#ferrymqcertificateexpiresin7days"}
 
   - interval: 1h
     input_series:
@@ -37,7 +37,7 @@ tests:
         eval_time: 29h
         exp_alerts:
           - exp_labels: {severity: warning, qmgr: QM1}
-            exp_annotations: {summary: "QM1 has had no current backup for a day. Check the job that makes it."}
+            exp_annotations: {summary: "QM1 has had no current backup for a day. Check the job that makes it.", runbook: "docs/reference/alerts.md#ferrymqbackupoverdue"}
 
   # Created after 30 hours, and never backed up.
   - interval: 1h
@@ -49,7 +49,7 @@ tests:
         eval_time: 55h
         exp_alerts:
           - exp_labels: {severity: warning, qmgr: QM1}
-            exp_annotations: {summary: "QM1 has had no current backup for a day. Check the job that makes it."}
+            exp_annotations: {summary: "QM1 has had no current backup for a day. Check the job that makes it.", runbook: "docs/reference/alerts.md#ferrymqbackupoverdue"}
 
   - interval: 1h
     input_series:
@@ -60,4 +60,4 @@ tests:
         eval_time: 72h
         exp_alerts:
           - exp_labels: {severity: warning, job: mq}
-            exp_annotations: {summary: "The upgrade of mq has been unconfirmed for three days. Run ferrymq cluster upgrade."}
+            exp_annotations: {summary: "The upgrade of mq has been unconfirmed for three days. Run ferrymq cluster upgrade.", runbook: "docs/reference/alerts.md#ferrymqupgradeunconfirmed"}

@@ -12,7 +12,7 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {severity: warning, qmgr: "QM1", dlq: "D", usage: "dlq"}
-            exp_annotations: {summary: "D at QM1 has held dead letters for 15 minutes. Run ferrymq dlq groups."}
+            exp_annotations: {summary: "D at QM1 has held dead letters for 15 minutes. Run ferrymq dlq groups.", runbook: "docs/reference/alerts.md#ferrymqdeadletterspresent"}
 
   - interval: 1m
     input_series:
@@ -24,7 +24,7 @@ tests:
         eval_time: 10m
         exp_alerts:
           - exp_labels: {severity: critical, qmgr: "QM1", queue: "Q", alert: "growing"}
-            exp_annotations: {summary: "Q at QM1 fills faster than it drains. Run ferrymq dlq groups."}
+            exp_annotations: {summary: "Q at QM1 fills faster than it drains. Run ferrymq dlq groups.", runbook: "docs/reference/alerts.md#ferrymqdeadlettersgrowing"}
 
   - interval: 1m
     input_series:
@@ -35,7 +35,7 @@ tests:
         eval_time: 10m
         exp_alerts:
           - exp_labels: {severity: emergency, qmgr: "QM1", queue: "Q", alert: "urgent"}
-            exp_annotations: {summary: "A dead letter on Q at QM1 matched a rule with ALERT(YES). Run ferrymq dlq alerts."}
+            exp_annotations: {summary: "A dead letter on Q at QM1 matched a rule with ALERT(YES). Run ferrymq dlq alerts.", runbook: "docs/reference/alerts.md#ferrymqhighvaluedeadletter"}
 
   - interval: 1m
     input_series:
@@ -47,7 +47,7 @@ tests:
         eval_time: 10m
         exp_alerts:
           - exp_labels: {severity: critical, qmgr: "QM1", queue: "Q", alert: "held"}
-            exp_annotations: {summary: "Q at QM1 has the alert held. Run ferrymq dlq alerts."}
+            exp_annotations: {summary: "Q at QM1 has the alert held. Run ferrymq dlq alerts.", runbook: "docs/reference/alerts.md#ferrymqdeadletterhandling"}
 
   - interval: 1m
     input_series:
@@ -58,7 +58,7 @@ tests:
         eval_time: 1m
         exp_alerts:
           - exp_labels: {severity: warning, qmgr: "QM1", queue: "Q", alert: "unordered"}
-            exp_annotations: {summary: "Q at QM1 delivers JMS groups in any order. Set its ORDERKEY."}
+            exp_annotations: {summary: "Q at QM1 delivers JMS groups in any order. Set its ORDERKEY.", runbook: "docs/reference/alerts.md#ferrymqgroupsunordered"}
 
   - interval: 1m
     input_series:
@@ -70,7 +70,7 @@ tests:
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: warning, qmgr: "QM1", queue: "Q"}
-            exp_annotations: {summary: "Q at QM1 is over 80% full. Check its consumers or raise MAXDEPTH."}
+            exp_annotations: {summary: "Q at QM1 is over 80% full. Check its consumers or raise MAXDEPTH.", runbook: "docs/reference/alerts.md#ferrymqqueuenearfull"}
 
   - interval: 1m
     input_series:
@@ -82,7 +82,7 @@ tests:
         eval_time: 5m
         exp_alerts:
           - exp_labels: {severity: warning, qmgr: "QM1", channel: "C"}
-            exp_annotations: {summary: "C at QM1 is retrying or stopped. Run DISPLAY CHSTATUS."}
+            exp_annotations: {summary: "C at QM1 is retrying or stopped. Run DISPLAY CHSTATUS.", runbook: "docs/reference/alerts.md#ferrymqchanneldown"}
 
   - interval: 1m
     input_series:
@@ -95,9 +95,9 @@ tests:
         eval_time: 5m
         exp_alerts:
           - exp_labels: {severity: critical, qmgr: "QM1", queue: "A", channel: "C", cause: "MESSAGE", message_id: "0a1b"}
-            exp_annotations: {summary: "No channel is sending the messages on A at QM1: MESSAGE 0a1b. Run ferrymq cluster health."}
+            exp_annotations: {summary: "No channel is sending the messages on A at QM1: MESSAGE 0a1b. Run ferrymq cluster health.", runbook: "docs/reference/alerts.md#ferrymqtransmissionheld"}
           - exp_labels: {severity: critical, qmgr: "QM1", queue: "B", cause: "NOCHANNEL"}
-            exp_annotations: {summary: "No channel is sending the messages on B at QM1: NOCHANNEL. Run ferrymq cluster health."}
+            exp_annotations: {summary: "No channel is sending the messages on B at QM1: NOCHANNEL. Run ferrymq cluster health.", runbook: "docs/reference/alerts.md#ferrymqtransmissionheld"}
 
   - interval: 1m
     input_series:
@@ -109,7 +109,7 @@ tests:
         eval_time: 17m
         exp_alerts:
           - exp_labels: {severity: critical, qmgr: "QM1", channel: "C"}
-            exp_annotations: {summary: "C at QM1 has an unconfirmed batch and makes no progress. Check its partner."}
+            exp_annotations: {summary: "C at QM1 has an unconfirmed batch and makes no progress. Check its partner.", runbook: "docs/reference/alerts.md#ferrymqchannelindoubt"}
 
   - interval: 1m
     input_series:
@@ -120,7 +120,7 @@ tests:
         eval_time: 11m
         exp_alerts:
           - exp_labels: {severity: critical, qmgr: "QM1"}
-            exp_annotations: {summary: "The message counts of QM1 do not balance. Keep its log and report the defect."}
+            exp_annotations: {summary: "The message counts of QM1 do not balance. Keep its log and report the defect.", runbook: "docs/reference/alerts.md#ferrymqmessagesunaccounted"}
 
   - interval: 1m
     input_series:
@@ -132,7 +132,7 @@ tests:
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: critical, job: "ferrymq", instance: "mq1:9157"}
-            exp_annotations: {summary: "mq1:9157 cannot be scraped. Check the node and metrics.peers."}
+            exp_annotations: {summary: "mq1:9157 cannot be scraped. Check the node and metrics.peers.", runbook: "docs/reference/alerts.md#ferrymqscrapefailing"}
 
   - interval: 1m
     input_series:
@@ -144,7 +144,7 @@ tests:
         eval_time: 11m
         exp_alerts:
           - exp_labels: {severity: critical, member: "node3"}
-            exp_annotations: {summary: "node3 is unreachable from another node. Run ferrymq cluster health."}
+            exp_annotations: {summary: "node3 is unreachable from another node. Run ferrymq cluster health.", runbook: "docs/reference/alerts.md#ferrymqmemberdown"}
 
   - interval: 1m
     input_series:
@@ -155,7 +155,7 @@ tests:
         eval_time: 11m
         exp_alerts:
           - exp_labels: {severity: critical, node: "node1"}
-            exp_annotations: {summary: "node1 has no majority and cannot change definitions. Run ferrymq cluster health."}
+            exp_annotations: {summary: "node1 has no majority and cannot change definitions. Run ferrymq cluster health.", runbook: "docs/reference/alerts.md#ferrymqnoquorum"}
 
   - interval: 1m
     input_series:
@@ -166,7 +166,7 @@ tests:
         eval_time: 11m
         exp_alerts:
           - exp_labels: {severity: critical, node: "node1", qmgr: "QM1"}
-            exp_annotations: {summary: "QM1 is down. Read the log of node1."}
+            exp_annotations: {summary: "QM1 is down. Read the log of node1.", runbook: "docs/reference/alerts.md#ferrymqqueuemanagerdown"}
 
   - interval: 1m
     input_series:
@@ -177,7 +177,7 @@ tests:
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: critical, node: "node1", check: "storage"}
-            exp_annotations: {summary: "The storage check of node1 reports a problem. Read /readyz."}
+            exp_annotations: {summary: "The storage check of node1 reports a problem. Read /readyz.", runbook: "docs/reference/alerts.md#ferrymqdegraded"}
 
   - interval: 1m
     input_series:
@@ -188,7 +188,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {severity: warning, node: "node1"}
-            exp_annotations: {summary: "node1 has less than 2 GiB free. Drain its queues or add space."}
+            exp_annotations: {summary: "node1 has less than 2 GiB free. Drain its queues or add space.", runbook: "docs/reference/alerts.md#ferrymqdisklow"}
 
   - interval: 1m
     input_series:
@@ -199,7 +199,7 @@ tests:
         eval_time: 11m
         exp_alerts:
           - exp_labels: {severity: warning, node: "node1", subject: "CN=QM1"}
-            exp_annotations: {summary: "Renew CN=QM1 on node1."}
+            exp_annotations: {summary: "Renew CN=QM1 on node1.", runbook: "docs/reference/alerts.md#ferrymqcertificateexpiresin30days"}
 
   - interval: 1m
     input_series:
@@ -210,7 +210,7 @@ tests:
         eval_time: 11m
         exp_alerts:
           - exp_labels: {severity: critical, node: "node1", subject: "CN=QM1"}
-            exp_annotations: {summary: "Renew CN=QM1 on node1."}
+            exp_annotations: {summary: "Renew CN=QM1 on node1.", runbook: "docs/reference/alerts.md#ferrymqcertificateexpiresin7days"}
 
   - interval: 1m
     input_series:
@@ -221,7 +221,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {severity: warning, node: "node1"}
-            exp_annotations: {summary: "node1 refused its new TLS files. Look for FMQ9047E in its log."}
+            exp_annotations: {summary: "node1 refused its new TLS files. Look for FMQ9047E in its log.", runbook: "docs/reference/alerts.md#ferrymqtlsreloadfailed"}
 
   - interval: 1m
     input_series:
@@ -233,7 +233,7 @@ tests:
         eval_time: 11m
         exp_alerts:
           - exp_labels: {severity: emergency, qmgr: "QM1"}
-            exp_annotations: {summary: "QM1 has no majority of replicas and is unavailable. Run ferrymq replica status."}
+            exp_annotations: {summary: "QM1 has no majority of replicas and is unavailable. Run ferrymq replica status.", runbook: "docs/reference/alerts.md#ferrymqreplicaquorumlost"}
 
   - interval: 1m
     input_series:
@@ -245,7 +245,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {severity: critical, qmgr: "QM1", replica: "node3"}
-            exp_annotations: {summary: "The replica of QM1 on node3 is down or behind. Run ferrymq replica status."}
+            exp_annotations: {summary: "The replica of QM1 on node3 is down or behind. Run ferrymq replica status.", runbook: "docs/reference/alerts.md#ferrymqreplicanotinsync"}
 
   - interval: 1m
     input_series:
@@ -257,9 +257,9 @@ tests:
         eval_time: 5h
         exp_alerts:
           - exp_labels: {severity: critical, node: "node1", qmgr: "QM1", kind: "diverged"}
-            exp_annotations: {summary: "The replica of QM1 on node1 was found diverged. Check its rebuild and the node's disk and memory."}
+            exp_annotations: {summary: "The replica of QM1 on node1 was found diverged. Check its rebuild and the node's disk and memory.", runbook: "docs/reference/alerts.md#ferrymqreplicastorefault"}
           - exp_labels: {severity: critical, node: "node2", qmgr: "QM1", kind: "damaged"}
-            exp_annotations: {summary: "The replica of QM1 on node2 was found damaged. Check its rebuild and the node's disk and memory."}
+            exp_annotations: {summary: "The replica of QM1 on node2 was found damaged. Check its rebuild and the node's disk and memory.", runbook: "docs/reference/alerts.md#ferrymqreplicastorefault"}
       - {alertname: FerryMQReplicaStoreFault, eval_time: 7h, exp_alerts: []}
 
   - interval: 1m
@@ -271,7 +271,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {severity: warning, qmgr: "QM1"}
-            exp_annotations: {summary: "QM1 changed its active replica more than five times in 15 minutes. Check disks, network and CPU."}
+            exp_annotations: {summary: "QM1 changed its active replica more than five times in 15 minutes. Check disks, network and CPU.", runbook: "docs/reference/alerts.md#ferrymqfrequentfailovers"}
 
   - interval: 1m
     input_series:
@@ -283,13 +283,13 @@ tests:
         eval_time: 38m
         exp_alerts:
           - exp_labels: {severity: warning, node: "node1", issuer: "CN=CA"}
-            exp_annotations: {summary: "Fetch the current revocation list of CN=CA for node1."}
+            exp_annotations: {summary: "Fetch the current revocation list of CN=CA for node1.", runbook: "docs/reference/alerts.md#ferrymqrevocationlistdue"}
       - {alertname: FerryMQRevocationListExpiring, eval_time: 44m, exp_alerts: []}
       - alertname: FerryMQRevocationListExpiring
         eval_time: 45m
         exp_alerts:
           - exp_labels: {severity: critical, node: "node1", issuer: "CN=CA"}
-            exp_annotations: {summary: "The revocation list of CN=CA on node1 is nearly outdated. The node then refuses new connections."}
+            exp_annotations: {summary: "The revocation list of CN=CA on node1 is nearly outdated. The node then refuses new connections.", runbook: "docs/reference/alerts.md#ferrymqrevocationlistexpiring"}
 
   - interval: 1m
     input_series:
@@ -302,13 +302,13 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {severity: warning, node: "node1"}
-            exp_annotations: {summary: "node1 uses over 60% of its memory limit, and refuses puts at 70%. Drain its queues or raise the limit."}
+            exp_annotations: {summary: "node1 uses over 60% of its memory limit, and refuses puts at 70%. Drain its queues or raise the limit.", runbook: "docs/reference/alerts.md#ferrymqmemorylow"}
       - {alertname: FerryMQMemoryRefusesPuts, eval_time: 9m, exp_alerts: []}
       - alertname: FerryMQMemoryRefusesPuts
         eval_time: 10m
         exp_alerts:
           - exp_labels: {severity: critical, node: "node1"}
-            exp_annotations: {summary: "node1 has refused puts for lack of memory. Drain its queues or raise the limit."}
+            exp_annotations: {summary: "node1 has refused puts for lack of memory. Drain its queues or raise the limit.", runbook: "docs/reference/alerts.md#ferrymqmemoryrefusesputs"}
 
   - interval: 1m
     input_series:
@@ -337,15 +337,15 @@ tests:
         eval_time: 21m
         exp_alerts:
           - exp_labels: {severity: warning, qmgr: QM1, queue: IDLE}
-            exp_annotations: {summary: "IDLE at QM1 has messages older than 15 minutes and no consumer. Start its application."}
+            exp_annotations: {summary: "IDLE at QM1 has messages older than 15 minutes and no consumer. Start its application.", runbook: "docs/reference/alerts.md#ferrymqbacklogwithoutconsumer"}
           - exp_labels: {severity: warning, qmgr: QM1, subscription: archive}
-            exp_annotations: {summary: "Subscription archive at QM1 has messages older than 15 minutes and no consumer. Start its application."}
+            exp_annotations: {summary: "Subscription archive at QM1 has messages older than 15 minutes and no consumer. Start its application.", runbook: "docs/reference/alerts.md#ferrymqbacklogwithoutconsumer"}
       - {alertname: FerryMQQueueNearFull, eval_time: 11m, exp_alerts: []}
       - alertname: FerryMQQueueNearFull
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: warning, qmgr: QM1, subscription: archive}
-            exp_annotations: {summary: "Subscription archive at QM1 is over 80% full. Check its consumers or raise MAXDEPTH."}
+            exp_annotations: {summary: "Subscription archive at QM1 is over 80% full. Check its consumers or raise MAXDEPTH.", runbook: "docs/reference/alerts.md#ferrymqqueuenearfull"}
 
   - interval: 1m
     input_series:
@@ -359,13 +359,13 @@ tests:
         eval_time: 35m
         exp_alerts:
           - exp_labels: {severity: warning, qmgr: QM1}
-            exp_annotations: {summary: "Over 1% of the commits of QM1 take more than 500 ms. Check its disks and network."}
+            exp_annotations: {summary: "Over 1% of the commits of QM1 take more than 500 ms. Check its disks and network.", runbook: "docs/reference/alerts.md#ferrymqslowcommits"}
       - {alertname: FerryMQSignInsRefused, eval_time: 9m, exp_alerts: []}
       - alertname: FerryMQSignInsRefused
         eval_time: 10m
         exp_alerts:
           - exp_labels: {severity: warning, node: node1, interface: rest}
-            exp_annotations: {summary: "node1 refused over 20 rest sign-ins in five minutes. Run ferrymq log audit."}
+            exp_annotations: {summary: "node1 refused over 20 rest sign-ins in five minutes. Run ferrymq log audit.", runbook: "docs/reference/alerts.md#ferrymqsigninsrefused"}
 
   - interval: 1m
     input_series:
@@ -378,6 +378,6 @@ tests:
         eval_time: 11m
         exp_alerts:
           - exp_labels: {severity: critical, qmgr: QM1}
-            exp_annotations: {summary: "QM1 has an XA branch that its transaction manager has not finished. Run ferrymq xa list."}
+            exp_annotations: {summary: "QM1 has an XA branch that its transaction manager has not finished. Run ferrymq xa list.", runbook: "docs/reference/alerts.md#ferrymqxabranchindoubt"}
           - exp_labels: {severity: critical, qmgr: QM2, state: heuristic}
-            exp_annotations: {summary: "QM2 has an XA branch that its transaction manager has not finished. Run ferrymq xa list."}
+            exp_annotations: {summary: "QM2 has an XA branch that its transaction manager has not finished. Run ferrymq xa list.", runbook: "docs/reference/alerts.md#ferrymqxabranchindoubt"}

@@ -293,7 +293,7 @@ async fn inv_h4_a_restored_sender_is_behind_its_partner_and_its_channel_stops() 
     // The log of one of the two ends says so, and nothing more arrives.
     nodes.wait_logged(1, "AMQ9526E").await;
     arrived(&nodes, "10").await;
-    // The way on that docs/backup.md describes.
+    // The way on that docs/reference/backup.md describes.
     nodes
         .wait_for(1, "DISPLAY CHSTATUS(QM1.TO.QM2)", "STATUS", "STOPPED")
         .await;

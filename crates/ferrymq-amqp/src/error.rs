@@ -15,7 +15,7 @@ const DESCRIPTION_LENGTH_MAX: usize = 400;
 /// Bytes of the `info` that holds a delivery tag, without the tag.
 const TAG_INFO_LENGTH: usize = 24;
 
-/// Refusals that concern one moment, so that the same message may be accepted later. CONFORMANCE.md and docs/jms.md list them.
+/// Refusals that concern one moment, so that the same message may be accepted later. CONFORMANCE.md and docs/reference/amqp.md list them.
 const PASSING: [ReasonCode; 10] = [
     ReasonCode::LIMIT_EXCEEDED,
     ReasonCode::PUBLICATION_FAILURE,

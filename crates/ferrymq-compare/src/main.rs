@@ -1,4 +1,4 @@
-//! Compares FerryMQ's speed with other brokers on this machine. `docs/performance.md` describes the method.
+//! Compares FerryMQ's speed with other brokers on this machine. `docs/internals/benchmarks.md` describes the method.
 //!
 //! [`plan`] lists the workloads, [`measure`] runs them, [`servers`] starts the brokers and [`clients`] speaks their protocols.
 //!

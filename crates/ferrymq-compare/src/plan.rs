@@ -11,7 +11,7 @@ use serde::Serialize;
 use crate::jms::JmsLoad;
 use crate::load::Load;
 
-/// A section of `docs/performance.md`.
+/// A section of `docs/reference/performance.md`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Part {

@@ -98,7 +98,7 @@ pub(crate) async fn announce(inner: Arc<Inner>) {
         {
             tracing::warn!(
                 id = "FMQ9518W",
-                "cannot change this node's peer address from {stored} to {configured} yet: {why}; see \"Changing a peer address\" in docs/cluster.md"
+                "cannot change this node's peer address from {stored} to {configured} yet: {why}; see \"Change a peer address\" in docs/reference/nodes.md"
             );
             reported = Some(why);
         }

@@ -99,7 +99,7 @@ impl Inner {
         };
         let problem = format!(
             "its definitions contradict the leader's log at entry {}; stop it, move its `metadata` directory aside, \
-             and join it again with `ferrymq cluster token --replace {}` (\"Damaged definitions\" in docs/cluster.md)",
+             and join it again with `ferrymq cluster token --replace {}` (\"Damaged definitions\" in docs/reference/nodes.md)",
             at.index, self.config.node
         );
         self.divergence.record(&problem);

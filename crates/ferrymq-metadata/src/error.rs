@@ -69,7 +69,7 @@ pub enum InitializeError {
     #[error(
         "node {peer} is part of this cluster and knows node {node} with another data directory: restore that directory, or rejoin under \
          an id that was never used: delete the `metadata` directory that this start created, run \
-         `ferrymq cluster token --replace {node}` at another node and `ferrymq cluster join` here (\"A disk is lost\" in docs/cluster.md)"
+         `ferrymq cluster token --replace {node}` at another node and `ferrymq cluster join` here (\"A disk is lost\" in docs/operate/recover.md)"
     )]
     DirectoryLost {
         /// This node.

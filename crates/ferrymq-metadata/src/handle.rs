@@ -278,7 +278,7 @@ impl Metadata {
             return Err(OpenError::Raft(error.to_string()));
         }
         // Raising the version uses up object ids for each existing queue manager. It must precede the first command, so that the
-        // same MQSC always produces the same ids ("Lost definitions" in docs/backup.md).
+        // same MQSC always produces the same ids ("Lost definitions" in docs/reference/backup.md).
         if alone && metadata.nodes().len() == 1 {
             metadata.wait_newest_commands().await;
         }

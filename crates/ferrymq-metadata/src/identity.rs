@@ -75,8 +75,7 @@ fn unusable(file: &Path, what: &str) -> OpenError {
     io_error("read", file, error)
 }
 
-const DAMAGED: &str =
-    "it is damaged: restore it from a backup, or see \"Damaged definitions\" in docs/cluster.md";
+const DAMAGED: &str = "it is damaged: restore it from a backup, or see \"Damaged definitions\" in docs/reference/nodes.md";
 
 /// 16 random bytes.
 pub(crate) fn new_instance() -> io::Result<Instance> {

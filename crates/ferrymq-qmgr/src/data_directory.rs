@@ -36,7 +36,7 @@ pub(crate) fn incomplete(data_dir: &Path) -> Option<Finding> {
     } else if !has_files(&data_dir.join("metadata")) && stores.any(|s| has_store(&s.path())) {
         (
             "metadata",
-            "the definitions are missing, but message stores exist: join the cluster with `ferrymq cluster join`, restore the directory, or see \"Lost definitions\" in docs/backup.md",
+            "the definitions are missing, but message stores exist: join the cluster with `ferrymq cluster join`, restore the directory, or see \"Lost definitions\" in docs/reference/backup.md",
         )
     } else {
         return None;
@@ -63,7 +63,7 @@ pub(crate) fn check(config: &NodeConfig) -> Result<(), RunError> {
     }
     Err(RunError::Metadata(format!(
         "{} holds no data, and storage.require_existing is set. Mount its volume. \
-         If the disk is lost, restore a backup, or join again with `ferrymq cluster token --replace {}` (\"A disk is lost\" in docs/cluster.md). \
+         If the disk is lost, restore a backup, or join again with `ferrymq cluster token --replace {}` (\"A disk is lost\" in docs/operate/recover.md). \
          If this is a new installation, run `ferrymq store create` with this configuration",
         data_dir.display(),
         config.node.name

@@ -406,14 +406,14 @@ fn open_failure(config: &NodeConfig, is_alone: bool, error: &OpenError) -> RunEr
         return RunError::Metadata(cause);
     }
     let rejoin = format!(
-        "move {} aside and join again with `ferrymq cluster token --replace {}` (\"Damaged definitions\" in docs/cluster.md)",
+        "move {} aside and join again with `ferrymq cluster token --replace {}` (\"Damaged definitions\" in docs/reference/nodes.md)",
         metadata_directory(config).display(),
         config.node.name
     );
     // The first node of a cluster that grew by tokens is configured as a standalone one is.
     RunError::Metadata(if is_alone {
         format!(
-            "{cause}. If the files are damaged, see \"Lost definitions\" in docs/backup.md; in a cluster, {rejoin}"
+            "{cause}. If the files are damaged, see \"Lost definitions\" in docs/reference/backup.md; in a cluster, {rejoin}"
         )
     } else {
         format!("{cause}. If the files are damaged, {rejoin}")

@@ -2,7 +2,7 @@
 image: ""
 imagePullSecrets: []
 
-# 1 to 7 at installation, and up to 100 later. Pod RELEASE-0 is node1 and hosts QM1, and so on. See docs/scaling.md.
+# 1 to 7 at installation, and up to 100 later. Pod RELEASE-0 is node1 and hosts QM1, and so on. See docs/operate/kubernetes.md.
 nodes: 3
 
 # The nodes of the installation, which form the cluster; further ones join it. 0: as installed. Without access to the installed
@@ -13,7 +13,7 @@ initialNodes: 0
 removedNodes: []
 
 # RollingUpdate replaces one pod at a time, and refuses an upgrade that would stop a ready pod while another is down.
-# OnDelete skips that check and replaces only the pods that you delete. See "Upgrade in Kubernetes" in docs/deployment.md.
+# OnDelete skips that check and replaces only the pods that you delete. See "Upgrade" in docs/operate/kubernetes.md.
 updateStrategy: RollingUpdate
 
 join:
@@ -28,7 +28,7 @@ join:
 replicas: 1
 
 # Make the queue managers one uniform cluster: true for the name UNIFORM, or another name. Give `ferrymq init --uniform` the same name.
-# All pods then use QM1.mqsc. It applies to each queue manager at its first start; see docs/uniform-clusters.md for existing ones.
+# All pods then use QM1.mqsc. It applies to each queue manager at its first start; see docs/operate/uniform-clusters.md for existing ones.
 uniform: false
 
 tls:
@@ -107,14 +107,14 @@ backup:
   # A volume that all pods mount at /backup, such as {persistentVolumeClaim: {claimName: mq-backup}} with ReadWriteMany.
   volume: {}
 
-# For `helm template` only: a Job that runs `ferrymq ARGS` on the volumes of a stopped pod. See docs/deployment.md.
+# For `helm template` only: a Job that runs `ferrymq ARGS` on the volumes of a stopped pod. See docs/operate/kubernetes.md.
 maintenance:
   pod: ""
   args: []
   # Also create the pod's volume claim.
   newVolume: false
 
-# Each pod's volume holds the messages of `replicas` queue managers. To change the size, see "Enlarge the volumes" in docs/deployment.md.
+# Each pod's volume holds the messages of `replicas` queue managers. To change the size, see "Enlarge the volumes" in docs/operate/kubernetes.md.
 storage:
   size: 20Gi
   className: ""

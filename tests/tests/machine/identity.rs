@@ -6,7 +6,7 @@ use ferrymq_tests::traffic::{drain, put_to};
 
 use crate::machine::support::{Node, put_all};
 
-/// "Lost definitions" of docs/backup.md.
+/// "Lost definitions" in docs/reference/backup.md.
 fn redefine(node: &mut Node, queues: &[&str]) {
     fs::rename(node.path("data"), node.path("old")).expect("move");
     node.start();

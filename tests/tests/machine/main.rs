@@ -1,4 +1,4 @@
-//! A node on a machine in trouble, and the recovery procedures of docs/backup.md and docs/cluster.md.
+//! A node on a machine in trouble, and the recovery procedures of docs/reference/backup.md and docs/reference/nodes.md.
 
 mod cluster;
 mod damage;

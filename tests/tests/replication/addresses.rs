@@ -1,4 +1,4 @@
-//! Nodes that change their peer address, as docs/cluster.md describes.
+//! Nodes that change their peer address, as docs/reference/nodes.md describes.
 
 use std::fs;
 use std::process::Command;

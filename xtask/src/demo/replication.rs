@@ -110,7 +110,7 @@ fn show_in_sync(cluster: &Cluster, context: &str) -> Result<(), String> {
         .map(drop)
 }
 
-/// Brings the erased node back, as docs/high-availability.md describes.
+/// Brings the erased node back, as docs/operate/recover.md describes.
 fn rejoin(cluster: &mut Cluster, number: usize, survivor: &str) -> Result<(), String> {
     let node = format!("node{number}");
     let [config, token] =

@@ -1,4 +1,4 @@
-//! The results as Markdown, in the form of `docs/performance.md`.
+//! The results as Markdown, in the form of `docs/reference/performance.md`.
 
 mod chart;
 

@@ -1,4 +1,4 @@
-//! The groups of rows in the table of `docs/performance.md`.
+//! The groups of rows in the table of `docs/internals/measurements.md`.
 
 use crate::{DIMENSIONS, Table, is_paged, is_slow, slowest, time_ratio};
 

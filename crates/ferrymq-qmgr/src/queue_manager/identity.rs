@@ -13,8 +13,7 @@ use crate::small_file;
 /// Holds the id of the queue manager (`QMID`). A store without the file is judged by its queues alone.
 pub(super) const FILE: &str = "qmid";
 
-const REMEDY: &str =
-    "restore the matching `metadata` directory, or see \"Lost definitions\" in docs/backup.md";
+const REMEDY: &str = "restore the matching `metadata` directory, or see \"Lost definitions\" in docs/reference/backup.md";
 
 #[derive(Debug)]
 pub(crate) struct Identity {

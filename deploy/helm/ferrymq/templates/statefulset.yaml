@@ -16,7 +16,7 @@
 {{- with lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-config" .Release.Name) }}
   {{- range untilStep $nodes (dig "annotations" "ferrymq.dev/nodes" (len .data) .metadata | int) 1 }}
     {{- if not (has (printf "node%d" (add1 .)) $removed) }}
-      {{- fail (printf "nodes=%d would stop node%d (--reuse-values keeps the number): drain it, let it leave the cluster, and list it in removedNodes; see docs/scaling.md" $nodes (add1 .)) }}
+      {{- fail (printf "nodes=%d would stop node%d (--reuse-values keeps the number): drain it, let it leave the cluster, and list it in removedNodes; see \"Scale down\" in docs/operate/kubernetes.md" $nodes (add1 .)) }}
     {{- end }}
   {{- end }}
   {{- $installed := dig "annotations" "ferrymq.dev/replicas" "1" .metadata }}
@@ -31,7 +31,7 @@
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
   {{- $size := (first .spec.volumeClaimTemplates).spec.resources.requests.storage }}
   {{- if ne (include "ferrymq.bytes" $size) (include "ferrymq.bytes" $.Values.storage.size) }}
-    {{- fail (printf "storage.size must stay %s while the StatefulSet %s exists: see \"Enlarge the volumes\" in docs/deployment.md" $size $.Release.Name) }}
+    {{- fail (printf "storage.size must stay %s while the StatefulSet %s exists: see \"Enlarge the volumes\" in docs/operate/kubernetes.md" $size $.Release.Name) }}
   {{- end }}
 {{- end }}
 {{- /* The controller replaces pods from the last to the first. It waits only for those that it has replaced, and ignores the disruption budget. */}}
@@ -45,7 +45,7 @@
       {{- if not (include "ferrymq.isReady" (lookup "v1" "Pod" $.Release.Namespace $name)) }}
         {{- $down = $name }}
       {{- else if $down }}
-        {{- fail (printf "this upgrade would stop %s while %s is not ready, which can take away the majority: wait for %s, or set updateStrategy=OnDelete and replace the pods yourself; see \"Upgrade in Kubernetes\" in docs/deployment.md" $name $down $down) }}
+        {{- fail (printf "this upgrade would stop %s while %s is not ready, which can take away the majority: wait for %s, or set updateStrategy=OnDelete and replace the pods yourself; see \"Upgrade\" in docs/operate/kubernetes.md" $name $down $down) }}
       {{- end }}
     {{- end }}
   {{- end }}

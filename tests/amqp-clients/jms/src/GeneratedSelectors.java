@@ -1,6 +1,6 @@
 import java.util.List;
 
-/** Random selectors that match some generated messages. They avoid the forms that docs/jms.md lists as different on Artemis. */
+/** Random selectors that match some generated messages. They avoid the forms that docs/reference/activemq.md lists as different on Artemis. */
 final class GeneratedSelectors {
     private static final List<String> TEXTS = GeneratedMessages.TEXTS;
     private static final List<String> CORRELATION_IDS = GeneratedMessages.CORRELATION_IDS.stream().filter(id -> !id.startsWith("ID:AMQP_")).toList();

@@ -29,7 +29,7 @@ pub(super) fn empty(directory: &Path) -> Verdict {
     Ok(())
 }
 
-/// Erases a stopped node, and lets it rejoin as docs/high-availability.md describes.
+/// Erases a stopped node, and lets it rejoin as docs/operate/recover.md describes.
 pub(super) async fn rejoin(cluster: &mut Cluster, node: usize) -> Verdict {
     empty(&cluster.nodes.data(node))?;
     for line in [
