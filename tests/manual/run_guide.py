@@ -120,7 +120,10 @@ class Shell:
         """Whether the script ended with status 0. If a command ends the shell, it did not."""
         assert self.bash.stdin
         assert self.bash.stdout
-        print(f"{script}\necho $?", file=self.bash.stdin, flush=True)
+        try:
+            print(f"{script}\necho $?", file=self.bash.stdin, flush=True)
+        except BrokenPipeError:
+            return False
         if not select.select([self.bash.stdout], [], [], self.timeout)[0]:
             raise GuideError(f"no end after {self.timeout:.0f} s")
         return bool(self.bash.stdout.readline() == "0\n")
