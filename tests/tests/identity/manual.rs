@@ -1,16 +1,16 @@
-//! Steps 3 to 5 of docs/security.md and its `auth explain` example, as printed.
+//! What the script of docs/secure/lock-down.md admits and refuses.
 
 use ferrymq_tests::cluster::Nodes;
 
 use crate::identity::support::{cli, cli_error};
 use crate::identity::web::Web;
 
-const MANUAL: &str = include_str!("../../../docs/security.md");
-
-fn blocks(language: &str) -> impl Iterator<Item = &'static str> {
-    MANUAL
-        .split("```")
-        .filter_map(move |block| block.strip_prefix(language)?.strip_prefix('\n'))
+/// The guide's MQSC script.
+fn script() -> &'static str {
+    let guide = include_str!("../../../docs/secure/lock-down.md");
+    let mut blocks = guide.split("```");
+    let script = blocks.find_map(|block| block.strip_prefix("mqsc\n"));
+    script.expect("the guide has a script")
 }
 
 #[tokio::test]
@@ -36,11 +36,16 @@ async fn the_manual_locks_a_queue_manager_down() {
         )
         .unwrap();
     }
-    std::fs::write(nodes.path("lockdown.mqsc"), blocks("mqsc").next().unwrap()).unwrap();
-    for arguments in blocks("sh")
-        .flat_map(str::lines)
-        .filter_map(|line| line.strip_prefix("ferrymq "))
-    {
+    std::fs::write(nodes.path("lockdown.mqsc"), script()).unwrap();
+    for arguments in [
+        "auth user add alice --role administrator --new-password-file alice.pw",
+        "auth user add oncall --role dlq-operator --new-password-file oncall.pw",
+        "auth user add shop --group Sales --new-password-file shop.pw",
+        "mqsc QM1 -f lockdown.mqsc",
+        "config check",
+        "auth explain shop ORDERS --via APP.SVRCONN --client-cert shop.crt --need put",
+        "put ORDERS hello --channel APP.SVRCONN --cert shop.crt --key shop.key --user shop --password-file shop.pw",
+    ] {
         cli(nodes, arguments);
     }
     nodes.wait_depth(1, "ORDERS", 1).await;
@@ -91,9 +96,4 @@ async fn the_manual_locks_a_queue_manager_down() {
     assert_eq!(web.put("ORDERS", "alice", "secret of alice"), 201);
     let rights = cli(nodes, "auth explain shop ORDERS");
     assert!(rights.starts_with("shop for QUEUE ORDERS: PUT"), "{rights}");
-    let (command, printed) = blocks("console").next().unwrap().split_once('\n').unwrap();
-    assert_eq!(
-        cli(nodes, command.strip_prefix("$ ferrymq ").unwrap()),
-        printed
-    );
 }

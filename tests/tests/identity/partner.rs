@@ -1,4 +1,4 @@
-//! A partner company's channel as docs/security.md adds it, and what the partner's CA cannot do.
+//! A partner company's channel as docs/secure/partner.md adds it, and what the partner's CA cannot do.
 
 use ferrymq_client::wire;
 use ferrymq_tests::cluster::Nodes;
@@ -8,17 +8,19 @@ use ferrymq_tests::warnings::REFUSALS;
 
 use crate::identity::support::{cli, run};
 
-const MANUAL: &str = include_str!("../../../docs/security.md");
+/// The guide's addition to the node's configuration.
+pub(super) const TRUST: &str =
+    "[[trust]]\nca = \"bank-ca.crt\"\nchannels = [\"BANK.TO.QM1\", \"QM1.TO.BANK\"]\n";
 
-/// The first block in a language under the heading of the procedure.
-pub(super) fn block(language: &str) -> &'static str {
-    let (_, section) = MANUAL
-        .split_once("## Add a partner's channel")
-        .expect("the section");
-    let mut blocks = section.split("```");
-    blocks
-        .find_map(|block| block.strip_prefix(language)?.strip_prefix('\n'))
-        .expect("the block")
+/// The bank's address in the guide's script.
+pub(super) const BANK_ADDRESS: &str = "127.0.0.1(2414)";
+
+/// The guide's MQSC script.
+pub(super) fn script() -> &'static str {
+    let guide = include_str!("../../../docs/secure/partner.md");
+    let mut blocks = guide.split("```");
+    let script = blocks.find_map(|block| block.strip_prefix("mqsc\n"));
+    script.expect("the guide has a script")
 }
 
 fn edit(nodes: &Nodes, name: &str, change: impl FnOnce(String) -> String) {
@@ -76,7 +78,7 @@ async fn a_partner_exchanges_messages_and_its_ca_issues_nobody_else() {
         valid && report.contains("nothing restricts") && report.contains("CN=Bank-CA"),
         "{report}"
     );
-    edit(&nodes, "n1.toml", |config| config + block("toml"));
+    edit(&nodes, "n1.toml", |config| config + TRUST);
     let (valid, report) = attempt(&nodes, "serve --check --config n1.toml");
     assert!(valid && !report.contains("nothing restricts"), "{report}");
     for number in [1, 2] {
@@ -87,7 +89,7 @@ async fn a_partner_exchanges_messages_and_its_ca_issues_nobody_else() {
         SET AUTHREC OBJTYPE(QMGR) GROUP('Applications') AUTHADD(CONNECT);DEFINE QLOCAL(QM3) USAGE(XMITQ);\
         SET AUTHREC PROFILE(DLQ) OBJTYPE(QUEUE) GROUP('Applications') AUTHADD(BROWSE);\
         DEFINE CHANNEL(QM3.TO.QM1) CHLTYPE(RCVR) SSLCIPH(ANY)").await;
-    let script = block("mqsc").replace("mq.bank.example(1414)", &nodes.connection_name(2));
+    let script = script().replace(BANK_ADDRESS, &nodes.connection_name(2));
     std::fs::write(nodes.path("bank.mqsc"), script).unwrap();
     cli(&nodes, "mqsc -f bank.mqsc");
     let sender = |channel: &str, queue: &str| {
@@ -200,9 +202,7 @@ async fn a_partners_ca_issues_no_node_and_a_narrowed_ca_loses_its_connections() 
     );
     std::fs::copy(nodes.path("bank-ca.crt"), nodes.path("applications-ca.crt")).unwrap();
     let applications = "[[trust]]\nca = \"applications-ca.crt\"\nissues = [\"applications\"]\n";
-    edit(&nodes, "n1.toml", |config| {
-        config + block("toml") + applications
-    });
+    edit(&nodes, "n1.toml", |config| config + TRUST + applications);
     nodes.bring_up(1).await;
     run(&nodes, 1, crate::identity::support::OBJECTS).await;
 

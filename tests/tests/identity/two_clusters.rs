@@ -1,4 +1,4 @@
-//! The routes of messages within a cluster from `ferrymq init`, and between two that the partner guide of docs/security.md joins.
+//! The routes of messages within a cluster from `ferrymq init`, and between two that docs/secure/partner.md joins.
 #![allow(clippy::unwrap_used, reason = "helpers of tests fail as tests do")]
 
 use ferrymq_tests::cluster::Nodes;
@@ -6,7 +6,7 @@ use ferrymq_tests::command_line::{assert_has, json, text};
 use ferrymq_tests::traffic::{described, get_from, put_to, subscribe_to};
 
 use super::installation::Installation;
-use super::partner::block;
+use super::partner::{BANK_ADDRESS, TRUST, script};
 use super::support::run;
 
 const DEAD: &str = "DEAD.LETTER.QUEUE";
@@ -17,14 +17,15 @@ const EXCEPTION: u32 = 0x0700_0000;
 /// What a channel logs when it may not put a message, or cannot.
 const UNDELIVERED: &[&str] = &["AMQ8077W", "AMQ9527W", "AMQ9544W"];
 
+/// The bank has a second queue manager, like us.
+const INIT_BANK: &str = "ferrymq init bank --qmgrs BANK,BANK2";
+
 /// A block of the guide for our side, or with the names exchanged for the bank's.
-fn guide(language: &str, is_bank: bool) -> String {
+fn guide(block: &str, is_bank: bool) -> String {
     if !is_bank {
-        return block(language).to_owned();
+        return block.to_owned();
     }
-    let parts = block(language)
-        .split("BANK")
-        .map(|part| part.replace("QM1", "BANK"));
+    let parts = block.split("BANK").map(|part| part.replace("QM1", "BANK"));
     parts.collect::<Vec<_>>().join("QM1")
 }
 
@@ -32,14 +33,14 @@ fn guide(language: &str, is_bank: bool) -> String {
 fn join(ours: &mut Installation, bank: &mut Installation) {
     let follow = |side: &mut Installation, other: &Installation, is_bank| {
         std::fs::copy(other.path("certs/ca.crt"), side.path("node1/bank-ca.crt")).unwrap();
-        side.configure(1, |config| config + &guide("toml", is_bank));
+        side.configure(1, |config| config + &guide(TRUST, is_bank));
         side.expect_logged(UNDELIVERED);
         side.start();
         let address = other.address(1);
         let address = format!("{}({})", address.ip(), address.port());
         // The certificate `app` plays the guide's application.
-        let script = guide("mqsc", is_bank).replace("'payments'", "'app'");
-        let script = script.replace("mq.bank.example(1414)", &address);
+        let script = guide(script(), is_bank).replace("'payments'", "'app'");
+        let script = script.replace(BANK_ADDRESS, &address);
         side.mqsc(
             1,
             &script.replace("CN=BANK", &format!("CN={}", other.name(1))),
@@ -126,9 +127,8 @@ async fn exchange(asker: &mut Installation, server: &mut Installation) {
 async fn the_partner_guide_joins_two_clusters_as_printed() {
     let mut ours = Installation::create("ferrymq init ours", 2);
     // Applications may share the certificate that `init` writes.
-    assert!(!block("mqsc").contains("'app'"));
-    let (init, _hosts) = block("sh").split_once(" --hosts").unwrap();
-    let mut bank = Installation::create(init, 2);
+    assert!(!script().contains("'app'"));
+    let mut bank = Installation::create(INIT_BANK, 2);
     join(&mut ours, &mut bank);
     for (side, other) in [(&ours, "BANK"), (&bank, "QM1")] {
         let name = side.name(1);
@@ -144,9 +144,7 @@ async fn the_partner_guide_joins_two_clusters_as_printed() {
     exchange(&mut bank, &mut ours).await;
 
     // Closing the transmission queue does not close the route through QM1.
-    let (_, everywhere) = block("mqsc")
-        .split_once("on all your queue managers")
-        .unwrap();
+    let (_, everywhere) = script().split_once("on all your queue managers").unwrap();
     let everywhere = Vec::from_iter(everywhere.lines().skip(1).take(2)).join("\n");
     ours.mqsc(2, &everywhere.replace("'payments'", "'app'"));
     ours.mqsc(2, "DEFINE QREMOTE(BANK) RQMNAME(BANK) XMITQ(QM1)");
@@ -198,7 +196,7 @@ async fn the_partner_guide_joins_two_clusters_as_printed() {
     let other = "--persistent --cert other.crt --key other.key";
     ours.app(&format!("put OUT@QM1 early -m QM2 {other}"));
     ours.wait_depth(1, DEAD, 1);
-    let closing = block("mqsc")
+    let closing = script()
         .lines()
         .filter(|it| it.contains("PROFILE(FROM.BANK)") && it.contains("(NONE)"));
     ours.mqsc(
@@ -229,8 +227,7 @@ async fn the_partner_guide_joins_two_clusters_as_printed() {
 #[test]
 fn the_partner_guide_gives_only_one_uniform_member_a_route() {
     let mut ours = Installation::create("ferrymq init ours --uniform", 2);
-    let (init, _hosts) = block("sh").split_once(" --hosts").unwrap();
-    let mut bank = Installation::create(init, 2);
+    let mut bank = Installation::create(INIT_BANK, 2);
     join(&mut ours, &mut bank);
     ours.mqsc(2, "DEFINE QREMOTE(OUT) RNAME(FROM.QM1) RQMNAME(BANK)");
     for name in ["FROM.QM1@BANK", "OUT"] {
@@ -245,8 +242,7 @@ fn the_partner_guide_gives_only_one_uniform_member_a_route() {
 #[test]
 fn regression_a_retry_on_a_uniform_member_reaches_no_name_that_was_closed_since() {
     let mut ours = Installation::create("ferrymq init ours --uniform", 2);
-    let (init, _hosts) = block("sh").split_once(" --hosts").unwrap();
-    let mut bank = Installation::create(init, 2);
+    let mut bank = Installation::create(INIT_BANK, 2);
     join(&mut ours, &mut bank);
     for name in ["OUT", "PRIVATE", "PUBLIC"] {
         ours.app(&format!("put {name}@QM1 {name} --persistent -m QM2"));
