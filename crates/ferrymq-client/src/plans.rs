@@ -8,21 +8,18 @@ use crate::{Admin, ClientError};
 
 /// A queue manager's answer to a plan.
 #[derive(Debug, Clone, PartialEq)]
-#[non_exhaustive]
 pub struct PlanReport {
     /// The index and the answer of each command that is refused. If there is one, nothing has changed.
     pub refusals: Vec<(usize, RunMqscResponse)>,
     /// What an applied plan did to messages, or what a check left out.
     pub remarks: Vec<String>,
-    /// From a check: the upgrade is not confirmed, so the caller would have to run the commands one by one.
-    pub is_stepwise: bool,
     /// From a check: the indexes of the commands that authority records do not allow the caller.
     pub unauthorized: Vec<usize>,
 }
 
 impl Admin<'_> {
     /// Finds the changes of definitions that would be refused if they ran now, in this order, and changes nothing. `seen` is as in
-    /// [`Admin::run_mqsc_having_seen`]. `None` if the node is of a release without plans.
+    /// [`Admin::run_mqsc_having_seen`].
     ///
     /// # Errors
     /// [`ClientError::Refused`], such as 2035 or 2058.
@@ -31,14 +28,13 @@ impl Admin<'_> {
         queue_manager: &str,
         commands: Vec<String>,
         seen: Option<u64>,
-    ) -> Result<Option<PlanReport>, ClientError> {
+    ) -> Result<PlanReport, ClientError> {
         let (total, parts) = parts(queue_manager, commands, seen);
-        let answer = call!(self.client, plans.check_plan(parts), or_default)?;
+        let answer = call!(self.client, plans.check_plan(parts))?;
         report(total, answer)
     }
 
-    /// Makes all the changes, or none if one is refused. `None`, with nothing done, if the node is of a release without plans, or
-    /// its upgrade is not confirmed.
+    /// Makes all the changes, or none if one is refused.
     ///
     /// # Errors
     /// As [`Admin::check_plan`]. After a lost connection or 9002, either all changes were made or none.
@@ -47,9 +43,9 @@ impl Admin<'_> {
         queue_manager: &str,
         commands: Vec<String>,
         seen: Option<u64>,
-    ) -> Result<Option<PlanReport>, ClientError> {
+    ) -> Result<PlanReport, ClientError> {
         let (total, parts) = parts(queue_manager, commands, seen);
-        let answer = call!(self.client, plans.apply_plan(parts), or_default)?;
+        let answer = call!(self.client, plans.apply_plan(parts))?;
         report(total, answer)
     }
 }
@@ -74,19 +70,19 @@ fn parts(
     (total, tokio_stream::iter(all))
 }
 
-fn report(total: u64, answer: PlanResponse) -> Result<Option<PlanReport>, ClientError> {
+fn report(total: u64, answer: PlanResponse) -> Result<PlanReport, ClientError> {
     let refusals = answer.refusals.into_iter();
     let refusals = refusals.map(|it| Some((usize::try_from(it.index).ok()?, it.answer?)));
     let refusals = refusals.collect::<Option<_>>();
     let report = PlanReport {
         refusals: refusals.ok_or(ClientError::UnexpectedAnswer)?,
         remarks: answer.remarks,
-        is_stepwise: answer.is_stepwise,
         unauthorized: answer
             .unauthorized
             .into_iter()
             .flat_map(usize::try_from)
             .collect(),
     };
-    Ok((answer.checked == total).then_some(report))
+    let complete = (answer.checked == total).then_some(report);
+    complete.ok_or(ClientError::UnexpectedAnswer)
 }

@@ -2,8 +2,8 @@
 
 use ferrymq_objects::{ObjectKind, OperatorMessage};
 
+use crate::clauses::value;
 use crate::lex::Clause;
-use crate::parse::value;
 
 /// Templates for channel types and transports that FerryMQ does not have.
 const TEMPLATES: [&str; 5] = [
@@ -15,12 +15,31 @@ const TEMPLATES: [&str; 5] = [
 ];
 
 /// The warning that replaces the failure, if the unsupported thing is one of these templates.
-pub(crate) fn skipped_template(name: &str) -> Option<OperatorMessage> {
+#[must_use]
+pub fn skipped_template(name: &str) -> Option<OperatorMessage> {
     TEMPLATES.contains(&name).then(|| OperatorMessage {
         id: "FMQ8029W",
         text: format!(
             "{name} is skipped: it is a template for a protocol that FerryMQ does not have."
         ),
+    })
+}
+
+/// What replaces an unsupported command that is usual in scripts for IBM MQ, or why it can be removed.
+#[must_use]
+pub fn remedy(what: &str) -> Option<&'static str> {
+    Some(match what.split_once(' ')? {
+        ("START" | "STOP", "SERVICE") => "Run the program as a service of the operating system.",
+        ("START" | "STOP", "CHINIT" | "CMDSERV") => {
+            "It is part of the queue manager, so remove this command."
+        }
+        ("START" | "STOP", "QMGR") => "Start or stop its node instead.",
+        ("REFRESH", "QMGR") => "Changes apply at once, so remove this command.",
+        ("RESET", "QMGR") => "The node manages its journal and statistics, so remove this command.",
+        (verb, _) if crate::words::verb(verb).is_some() => {
+            "Nothing replaces it, so remove this command."
+        }
+        _ => return None,
     })
 }
 

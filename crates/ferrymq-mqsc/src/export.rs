@@ -84,7 +84,9 @@ impl Definition {
 const PARTNER: [&str; 5] = ["ADDRESS", "CLNTUSER", "QMNAME", "SSLCERTI", "SSLPEER"];
 
 impl Subject {
-    pub(crate) fn channel_rule(
+    /// The subject of a CHLAUTH record with these attributes.
+    #[must_use]
+    pub fn channel_rule(
         profile: &str,
         rule_type: ChannelRuleType,
         attributes: &Attributes,
@@ -100,7 +102,8 @@ impl Subject {
     }
 
     /// What a command defines.
-    pub(crate) fn of(statement: &Statement) -> Vec<Self> {
+    #[must_use]
+    pub fn of(statement: &Statement) -> Vec<Self> {
         match statement {
             Statement::Define { kind, name, .. } | Statement::Alter { kind, name, .. } => {
                 let (kind, name) = (*kind, name.clone());
@@ -205,11 +208,15 @@ pub fn definitions(queue_manager: &QueueManager) -> Vec<Definition> {
     all
 }
 
-/// The command version of release 0.2.0, whose `config diff` and `config apply` parse the export.
-const READER_VERSION: u32 = 12;
+/// The command version of the previous release, whose `config diff` and `config apply` parse the export during a rolling upgrade.
+const READER_VERSION: u32 = 13;
 
-/// The keywords that release 0.2.0 knows, and the newer ones that some definition sets to other than their default.
-pub(crate) fn exported_keywords(all: &[Definition]) -> BTreeSet<&str> {
+/// An exported file of some release omits the defaults of attributes that are newer than this command version.
+const OLDEST_READER_VERSION: u32 = 12;
+
+/// The keywords that the previous release knows, and the newer ones that some definition sets to other than their default.
+#[must_use]
+pub fn exported_keywords(all: &[Definition]) -> BTreeSet<&str> {
     let mut keywords = BTreeSet::new();
     for definition in all {
         for (keyword, value) in definition.attributes.iter() {
@@ -230,7 +237,8 @@ pub(crate) fn exported_keywords(all: &[Definition]) -> BTreeSet<&str> {
 
 /// Adds the defaults that an export leaves out to a command that names every other attribute. `built_in` holds the definitions of a
 /// new queue manager.
-pub(crate) fn with_omitted_defaults(statement: &Statement, built_in: &[Definition]) -> Statement {
+#[must_use]
+pub fn with_omitted_defaults(statement: &Statement, built_in: &[Definition]) -> Statement {
     let mut statement = statement.clone();
     let (of_kind, named) = if let Statement::AlterQueueManager { attributes, .. } = &mut statement {
         (None, attributes)
@@ -253,7 +261,7 @@ pub(crate) fn with_omitted_defaults(statement: &Statement, built_in: &[Definitio
         .collect();
     if omitted
         .iter()
-        .all(|(k, v)| ObjectKind::is_default_newer_than(of_kind, k, v, READER_VERSION))
+        .all(|(k, v)| ObjectKind::is_default_newer_than(of_kind, k, v, OLDEST_READER_VERSION))
     {
         let complete = named.iter().chain(omitted);
         *named = complete.map(|(k, v)| (k.to_owned(), v.clone())).collect();
@@ -264,7 +272,7 @@ pub(crate) fn with_omitted_defaults(statement: &Statement, built_in: &[Definitio
 /// Every definition, a command each. Applied to a queue manager that has nothing else, it exports the same lines.
 ///
 /// Every attribute is named, so that it does not matter what the default objects say where it is applied. What cannot be set, such as
-/// `ALTDATE`, is not there, and neither are dynamic queues and passwords. An attribute that release 0.2.0 lacks is named once a definition uses it.
+/// `ALTDATE`, is not there, and neither are dynamic queues and passwords. An attribute that the previous release lacks is named once a definition uses it.
 ///
 /// Source: IBM MQ, `dmpmqcfg`: one attribute a line, three blanks in, ` +` at its end.
 #[must_use]
@@ -292,7 +300,8 @@ pub fn export_portable(queue_manager: &QueueManager) -> Vec<String> {
 }
 
 /// `kind` is `None` for the queue manager.
-pub(crate) fn is_of_installation(kind: Option<ObjectKind>, keyword: &str) -> bool {
+#[must_use]
+pub fn is_of_installation(kind: Option<ObjectKind>, keyword: &str) -> bool {
     matches!(
         (kind, keyword),
         (None, REPLICAS | UNICLUS) | (Some(ObjectKind::ClusterReceiverChannel), "CONNAME")
@@ -391,7 +400,8 @@ impl core::fmt::Display for Subject {
 }
 
 /// The words of authorities, as `AUTHADD` takes them.
-pub(crate) fn words(authorities: &BTreeSet<Authority>) -> String {
+#[must_use]
+pub fn words(authorities: &BTreeSet<Authority>) -> String {
     if authorities.is_empty() {
         return "NONE".to_owned();
     }
@@ -400,10 +410,8 @@ pub(crate) fn words(authorities: &BTreeSet<Authority>) -> String {
 }
 
 /// ` KEYWORD(value)`.
-pub(crate) struct Attribute<'a>(
-    pub(crate) &'a str,
-    pub(crate) &'a ferrymq_objects::AttributeValue,
-);
+#[derive(Debug)]
+pub struct Attribute<'a>(pub &'a str, pub &'a ferrymq_objects::AttributeValue);
 
 impl core::fmt::Display for Attribute<'_> {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use ferrymq_engine::{ClientReply, ClientRequest, Failure, Reply, Request};
+use ferrymq_engine::{Failure, request};
 use ferrymq_objects::{Action, LocalQueue, ObjectKind, Queue, Usage};
 use ferrymq_proto::member_v1::{FindDynamic, FoundDynamic};
 use ferrymq_types::{QueueManagerName, QueueName, ReasonCode, mqrccf};
@@ -13,7 +13,6 @@ use futures::future::BoxFuture;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
-use crate::engine_thread::handle::unexpected;
 use crate::homes::{Answer, Homes};
 use crate::queue_managers::APPLY_TIMEOUT;
 use crate::replication::MemberCall;
@@ -41,11 +40,8 @@ fn find_dynamic(names: &[QueueName], share: bool) -> FindDynamic {
 impl Answer for FindDynamic {
     async fn answer(self, homes: &Homes) -> Result<FoundDynamic, Failure> {
         let names = self.names.iter().filter_map(|it| QueueName::new(it).ok());
-        let request = Request::Client(ClientRequest::FindDynamic(names.collect()));
-        let reply = homes.handle().connect().ask(request).await?;
-        let Reply::DynamicQueues(mut queues) = reply else {
-            return Err(unexpected());
-        };
+        let request = request::FindDynamic(names.collect());
+        let mut queues = homes.handle().connect().ask(request).await?;
         let found = self
             .names
             .iter()
@@ -117,10 +113,9 @@ pub(crate) async fn rename_hidden(homes: Homes) {
     let handle = homes.handle();
     let mut views = handle.homes().watch();
     loop {
-        let request = Request::Client(ClientRequest::RenameHiddenQueues);
+        let request = request::RenameHiddenQueues;
         if homes.table().is_some()
-            && let Ok(Reply::Client(ClientReply::Renamed(renamed))) =
-                handle.connect().ask(request).await
+            && let Ok(renamed) = handle.connect().ask(request).await
         {
             let qmgr = handle.name();
             for (old, new) in renamed {
@@ -246,5 +241,5 @@ fn not_defined(cause: ReasonCode, name: &QueueName) -> Failure {
 
 fn refusal(reason: ReasonCode, name: &QueueName, text: &str) -> Failure {
     let object = Some(name.to_string());
-    Failure { reason, object }.explained(text)
+    Failure::new(reason, object).explained(text)
 }

@@ -173,7 +173,7 @@ impl Host {
             if matches!(error, ReadError::Stopped(_)) {
                 return Err(RunError::metadata(&error));
             }
-            log_wait_for_cluster(name, &error);
+            log_wait_for_cluster(Some(name), &error);
             self.pause().await?;
         }
         Ok(())
@@ -457,6 +457,8 @@ impl Host {
     }
 }
 
-pub(crate) fn log_wait_for_cluster(name: &QueueManagerName, error: &dyn fmt::Display) {
-    info!(id = "FMQ9040I", qmgr = %name, "the queue manager is waiting for the cluster: {error}");
+/// Without a name, the whole node waits.
+pub(crate) fn log_wait_for_cluster(name: Option<&QueueManagerName>, cause: &dyn fmt::Display) {
+    let qmgr = name.map(tracing::field::display);
+    info!(id = "FMQ9040I", qmgr, "waiting for the cluster: {cause}");
 }

@@ -2,10 +2,10 @@
 
 use ferrymq_metadata::ReadError;
 use ferrymq_objects::Command;
-use tracing::{info, warn};
+use tracing::warn;
 
 use crate::error::RunError;
-use crate::host::Host;
+use crate::host::{Host, log_wait_for_cluster};
 
 /// Returns once the leader has enabled that version, as it does at once in a new cluster. A removed node starts without it, so that
 /// it can be drained.
@@ -31,10 +31,7 @@ pub(crate) async fn wait_for_command_version(host: &Host) -> Result<(), RunError
         } else {
             ""
         };
-        info!(
-            id = "FMQ9040I",
-            "the node is waiting for the cluster: {cause}{remedy}"
-        );
+        log_wait_for_cluster(None, &format!("{cause}{remedy}"));
         host.pause().await?;
     }
     if has_old_data {
@@ -46,7 +43,7 @@ pub(crate) async fn wait_for_command_version(host: &Host) -> Result<(), RunError
 /// Releases before 0.3.0 chose another record where several profiles match a queue.
 fn warn_of_lost_access(host: &Host) {
     for (name, objects) in &host.metadata().definitions().queue_managers {
-        for loss in ferrymq_mqsc::lost_access(objects, &[]) {
+        for loss in ferrymq_scripts::lost_access(objects, &[]) {
             warn!(id = "FMQ9080W", qmgr = %name, "{loss}");
         }
     }

@@ -56,6 +56,16 @@ const CRATES: &[(&str, Layer, May)] = &[
         May::Use(&["ferrymq-types", "ferrymq-objects", "ferrymq-authority"]),
     ),
     (
+        "ferrymq-scripts",
+        Layer::Core,
+        May::Use(&[
+            "ferrymq-types",
+            "ferrymq-objects",
+            "ferrymq-authority",
+            "ferrymq-mqsc",
+        ]),
+    ),
+    (
         "ferrymq-authority",
         Layer::Core,
         May::Use(&["ferrymq-types", "ferrymq-objects"]),
@@ -93,16 +103,6 @@ const CRATES: &[(&str, Layer, May)] = &[
     ),
     ("ferrymq-amqp", Layer::Core, May::Use(&["ferrymq-types"])),
     ("ferrymq-proto", Layer::Edges, May::Use(&["ferrymq-types"])),
-    (
-        "ferrymq-message",
-        Layer::Edges,
-        May::Use(&[
-            "ferrymq-types",
-            "ferrymq-amqp",
-            "ferrymq-conversion",
-            "ferrymq-proto",
-        ]),
-    ),
     (
         "ferrymq-store",
         Layer::Edges,
@@ -186,6 +186,17 @@ const CRATES: &[(&str, Layer, May)] = &[
         ]),
     ),
     (
+        "ferrymq-operations",
+        Layer::Runtime,
+        May::Use(&[
+            "ferrymq-types",
+            "ferrymq-amqp",
+            "ferrymq-conversion",
+            "ferrymq-proto",
+            "ferrymq-client",
+        ]),
+    ),
+    (
         "ferrymq-admin",
         Layer::Runtime,
         May::Use(&[
@@ -195,7 +206,7 @@ const CRATES: &[(&str, Layer, May)] = &[
             "ferrymq-mqsc",
             "ferrymq-authority",
             "ferrymq-proto",
-            "ferrymq-message",
+            "ferrymq-operations",
             "ferrymq-transport",
         ]),
     ),

@@ -3,20 +3,21 @@
 use axum::response::Redirect;
 use bytes::Bytes;
 use ferrymq_authority::Permission;
-use ferrymq_message::{Message, is_shown, parse_property, property_text};
+use ferrymq_operations::{
+    Message, Operations as _, Transport as _, is_shown, parse_property, property_text,
+};
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::DeadLetterHeader;
 use similar::{ChangeTag, TextDiff};
 
+use super::message;
+use super::page::Page;
 use super::params::{Params, queue_url};
 use super::ui::{self, Field, Html, Tone, format};
-use super::{Page, Visit, message};
-use crate::client::call;
+use super::visit::Visit;
 use crate::error::{Error, Result};
 use crate::operations::UNDO_SECONDS;
 
-/// The longest body that the console edits.
-pub(super) const BYTES_MAX: u32 = 256 * 1024;
 /// After this the diff is still correct, but no longer minimal.
 const DIFF_TIMEOUT: std::time::Duration = std::time::Duration::from_millis(100);
 
@@ -68,13 +69,13 @@ async fn original(visit: &Visit) -> Result<Message> {
         visit,
         u32::try_from(DeadLetterHeader::LENGTH)
             .ok()
-            .map(|header| header + BYTES_MAX),
+            .map(|header| header + message::EDIT_BYTES_MAX),
     )
     .await?;
     if message.is_truncated() {
         return Err(Error::invalid(format!(
             "the console edits bodies up to {}; use `ferrymq dlq edit {}`",
-            format::bytes(BYTES_MAX.into()),
+            format::bytes(message::EDIT_BYTES_MAX.into()),
             message.id()
         )));
     }
@@ -114,7 +115,7 @@ pub(super) async fn review(visit: Visit) -> Result<Page> {
 pub(super) async fn resubmit(visit: Visit) -> Result<Redirect> {
     let request = request(&visit, &original(&visit).await?)?;
     let next = queue_url("queues/messages", visit.qmgr(), &request.queue);
-    call(visit.client().dlq().edit_message(request)).await?;
+    visit.client().call(request).await?;
     visit.done("The edited message was sent. The original stays among the discarded messages for 24 hours.".to_owned(), &next).await
 }
 
@@ -229,13 +230,7 @@ async fn changes(visit: &Visit, message: &Message) -> Result<Html> {
         "The original body is valid JSON, but the edited body is not.",
     )
     .only_if(is_json(&message.body) && !is_json(&edit.data));
-    let preview = pb::PreviewEditRequest {
-        queue_manager: visit.qmgr().to_owned(),
-        edit: Some(edit),
-    };
-    let target = call(visit.client().dlq().preview_edit(preview))
-        .await?
-        .target;
+    let target = visit.client().preview_edit(edit).await?.target;
     let values = visit.params.without(&["qmgr", "action"]);
     let form = |page| visit.form(page, visit.qmgr()).hidden(values.pairs());
     let send = form("queues/resubmit").primary(&format!("Send edited message to {target}"), "");

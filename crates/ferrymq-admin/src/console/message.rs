@@ -1,21 +1,28 @@
 //! One message: its failure, body, properties and descriptor.
 
 use axum::response::Response;
-use ferrymq_message::{Message, property_text, queue_text};
+use ferrymq_operations::{FactValue, Message, property_text, queue_text};
 use ferrymq_proto::{admin_v1 as pb, v1};
 
-use super::operations::Offer;
+use super::actions::{self, Offer};
+use super::body;
+use super::correlation;
+use super::dead_letters;
+use super::links;
+use super::messages;
+use super::page::Page;
 use super::params::{Params, url};
+use super::states;
+use super::transmission;
 use super::ui::{self, Html, Table, Tone, cause, cells, format, labelled};
-use super::{
-    Page, Visit, body, correlation, dead_letters, edit, find, messages, operations, states,
-    transmission,
-};
+use super::visit::Visit;
 use crate::download::download_message;
 use crate::error::Result;
 use crate::listing::Queued;
 
 const PREVIEW_BYTES: u32 = 64 * 1024;
+/// The longest body that the console edits.
+pub(super) const EDIT_BYTES_MAX: u32 = 256 * 1024;
 
 /// The parameters that identify the message of this page.
 pub(super) fn place(visit: &Visit) -> Params {
@@ -69,7 +76,7 @@ pub(super) async fn show(visit: Visit) -> Result<Page> {
         + ui::card("Properties", properties);
     let related = message
         .correlation_id()
-        .map(|id| find::button(&visit, &id, "Find related messages"));
+        .map(|id| links::find_button(&visit, &id, "Find related messages"));
     let right = history(&visit, &message, &record)
         + ui::card_with("Descriptor", related, descriptor(&message));
     let destination = destination.map(|name| {
@@ -114,7 +121,7 @@ fn actions(visit: &Visit, queued: &Queued) -> Html {
     let can_edit = message.death.is_some()
         && record.is_none_or(|record| record.removed.is_none())
         && !queued.is_replaced()
-        && message.size <= edit::BYTES_MAX.into()
+        && message.size <= EDIT_BYTES_MAX.into()
         && visit.may_manage(visit.qmgr(), &queued.queue);
     let offer = Offer {
         retry: message.death.is_some(),
@@ -122,7 +129,7 @@ fn actions(visit: &Visit, queued: &Queued) -> Html {
         is_replaced: queued.is_replaced(),
     };
     ui::button(&place.url("queues/edit"), "Edit and retry").only_if(can_edit)
-        + operations::offered(visit, &place.with("id", message.id()), offer, "")
+        + actions::offered(visit, &place.with("id", message.id()), offer, "")
 }
 
 fn failure(message: &Message, death: &v1::Death) -> Html {
@@ -211,7 +218,7 @@ fn history(visit: &Visit, message: &Message, record: &v1::FailureRecord) -> Html
 fn descriptor(message: &Message) -> Html {
     let descriptor = &message.descriptor;
     let is_grouped = descriptor.group_id.iter().any(|byte| *byte != 0);
-    ui::facts(labelled![
+    let mut facts = labelled![
         ("Message id", ui::mono(&message.id())),
         ("JMS message id", message.jms_id().as_deref().map(ui::mono)),
         ("Correlation id", correlation::show(message)),
@@ -246,12 +253,15 @@ fn descriptor(message: &Message) -> Html {
             },
             message.expiry_ms().map(format::duration)
         ),
-        (
-            "Original expiry",
-            message.original_expiry.map(|at| ui::time(at.as_millis()))
-        ),
+    ];
+    facts.extend(message.facts.labelled().map(|(label, value)| match value {
+        FactValue::Text(text) => (label, Html::from(text)),
+        FactValue::Time(time) => (label, ui::time(time.as_millis())),
+    }));
+    facts.extend(labelled![
         ("Backout count", descriptor.backout_count),
         ("Reply queue", &descriptor.reply_to_queue),
         ("Reply queue manager", &descriptor.reply_to_queue_manager),
-    ])
+    ]);
+    ui::facts(facts)
 }

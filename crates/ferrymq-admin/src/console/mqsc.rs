@@ -1,9 +1,11 @@
 //! The MQSC box.
 
 use ferrymq_mqsc::{ScriptReader, without_secrets};
+use ferrymq_operations::Operations as _;
 
+use super::page::Page;
 use super::ui::{self, Field, Html, Tone};
-use super::{Page, Visit};
+use super::visit::Visit;
 use crate::error::{Error, Result};
 
 const COMMANDS_MAX: usize = 200;
@@ -26,7 +28,7 @@ pub(super) async fn run(visit: Visit) -> Page {
     let mut output = Html::default();
     for command in commands {
         let title = ui::format::shorten(&without_secrets(&command).0, 110);
-        let mut report = match visit.client().mqsc(visit.qmgr(), command, None).await {
+        let mut report = match visit.client().run_mqsc(visit.qmgr(), &command).await {
             Ok(report) => report,
             Err(error) => {
                 output +=

@@ -1,52 +1,32 @@
 //! Users, and the explanation of access decisions.
 
 use axum::response::Redirect;
-use ferrymq_authority::Permission::{Administer, Display, ReadAudit, ReadSecurity};
+use ferrymq_authority::Permission::{Administer, ReadSecurity};
 use ferrymq_authority::Role;
+use ferrymq_operations::Transport as _;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_types::ReasonCode;
 
+use super::links;
+use super::page::Page;
 use super::params::url;
 use super::ui::{self, Field, Html, Table, Tone, cells};
-use super::{Page, Visit};
-use crate::client::call;
+use super::visit::Visit;
 use crate::error::{Error, Result};
 
 /// The parameter with which the removal of the last administrator's access is confirmed.
 const CONFIRMED: &str = "confirmed";
 const CONFIRMATION: &str = "Allow the last administrator to lose access";
 
-/// The pages of the section that the user's roles allow, with their labels.
-fn tabs(visit: &Visit) -> Vec<(&'static str, &'static str)> {
-    let all = [
-        ("security", "Users", ReadSecurity),
-        ("security/authorities", "Authority records", Display),
-        ("security/channel-rules", "CHLAUTH records", Display),
-        ("security/explain", "Explain access", ReadSecurity),
-        ("security/audit", "Audit log", ReadAudit),
-    ];
-    let allowed = all.into_iter().filter(|tab| visit.may(tab.2));
-    allowed.map(|(page, label, _)| (page, label)).collect()
-}
-
-/// The page that the menu entry of `section` opens. Not every role may list users.
-pub(super) fn entry<'a>(visit: &Visit, section: &'a str) -> &'a str {
-    match tabs(visit).first() {
-        Some((page, _)) if section == "security" => page,
-        _ => section,
-    }
-}
-
 pub(super) fn section(visit: &Visit, body: Html) -> Page {
-    Page::new("Security", visit.tabs(&tabs(visit), &["qmgr"]) + body)
+    Page::new(
+        "Security",
+        visit.tabs(&links::security_tabs(visit), &["qmgr"]) + body,
+    )
 }
 
 async fn all_users(visit: &Visit) -> Result<Vec<pb::User>> {
-    Ok(
-        call(visit.client().auth().list_users(pb::ListUsersRequest {}))
-            .await?
-            .users,
-    )
+    Ok(visit.client().call(pb::ListUsersRequest {}).await?.users)
 }
 
 /// A user, and whether it is the only enabled one with the role `administrator`.
@@ -184,21 +164,22 @@ pub(super) async fn edit_user(visit: Visit) -> Result<Page> {
 }
 
 pub(super) async fn save_user(visit: Visit) -> Result<Redirect> {
-    let (params, mut auth) = (&visit.params, visit.client().auth());
+    let (params, client) = (&visit.params, visit.client());
     let name = params.required("name")?.to_owned();
     let password = Some(params.raw("password").to_owned()).filter(|password| !password.is_empty());
     let roles = Role::ALL.iter().map(|role| role.as_str().to_owned());
     let roles: Vec<_> = roles.filter(|role| params.has(role)).collect();
     let groups: Vec<_> = params.list("groups").map(str::to_owned).collect();
     let done = match params.text("action") {
-        "add" => call(auth.add_user(pb::AddUserRequest {
-            name,
-            password,
-            roles,
-            groups,
-        }))
-        .await
-        .map(|_| "added"),
+        "add" => client
+            .call(pb::AddUserRequest {
+                name,
+                password,
+                roles,
+                groups,
+            })
+            .await
+            .map(|_| "added"),
         "update" => {
             let disabled = params.has("disabled");
             let is_administrator = !disabled && params.has(Role::Administrator.as_str());
@@ -213,12 +194,12 @@ pub(super) async fn save_user(visit: Visit) -> Result<Redirect> {
                 add_groups: difference(&groups, &user.groups),
                 remove_groups: difference(&user.groups, &groups),
             };
-            call(auth.update_user(request)).await.map(|_| "updated")
+            client.call(request).await.map(|_| "updated")
         }
         "remove" => {
             user_to_change(&visit, &name, false).await?;
             let request = pb::RemoveUserRequest { name };
-            call(auth.remove_user(request)).await.map(|_| "removed")
+            client.call(request).await.map(|_| "removed")
         }
         _ => Err(visit.unknown_action()),
     }?;
@@ -290,7 +271,7 @@ async fn decision(visit: &Visit) -> Result<Html> {
             .collect(),
         ..Default::default()
     };
-    let decision = call(visit.client().auth().explain_access(request)).await?;
+    let decision = visit.client().call(request).await?;
     let rows = decision.steps.iter().map(|step| {
         cells![
             &step.check,

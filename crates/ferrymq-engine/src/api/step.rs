@@ -2,8 +2,9 @@
 
 use ferrymq_types::{Position, ReasonCode, Timestamp};
 
-use super::effect::{Effect, Event, Failure, Reply};
-use super::request::RequestId;
+use super::effect::{Effect, Event, Failure};
+use super::input::RequestId;
+use super::reply::Reply;
 
 /// One step: when it is, and what comes out.
 #[derive(Debug)]
@@ -30,24 +31,6 @@ impl Step<'_> {
 
     pub(crate) fn report(&mut self, after: Position, event: Event) {
         self.effects.push(Effect::Report { after, event });
-    }
-}
-
-impl From<ReasonCode> for Failure {
-    fn from(reason: ReasonCode) -> Self {
-        Self {
-            reason,
-            object: None,
-        }
-    }
-}
-
-impl Failure {
-    pub(crate) fn of(reason: ReasonCode, object: &impl ToString) -> Self {
-        Self {
-            reason,
-            object: Some(object.to_string()),
-        }
     }
 }
 

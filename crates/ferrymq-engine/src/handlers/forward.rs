@@ -15,7 +15,7 @@ use crate::entry::{Entry, row_of};
 use crate::events::Events;
 use crate::forwarding::{Forwarding, Place, Progress, way_to};
 use crate::handlers::moves::move_handler;
-use crate::handlers::planning::{Plan, planning_handler};
+use crate::handlers::relocation::{Plan, relocation_handler};
 use crate::jobs::Jobs;
 use crate::journal::Journal;
 use crate::limits::SELECTION_ROWS_MAX;
@@ -114,8 +114,8 @@ impl ForwardHandler<'_> {
                 return self.read(step, id, page.get(at..)?, was_asked);
             };
             let place = (self.queues.get(id)?, sequence);
-            transit::pack(self.catalog, &mut row.descriptor, place, &entry)?;
-            planning_handler!(self).plan_forward(
+            transit::pack(&mut row.descriptor, place, &entry);
+            relocation_handler!(self).plan_forward(
                 step,
                 (id, sequence),
                 &row,

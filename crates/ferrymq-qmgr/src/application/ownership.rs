@@ -2,7 +2,7 @@
 
 use std::sync::{Once, OnceLock};
 
-use ferrymq_engine::{ClientRequest, Failure, Request, TEMPORARY_TOPIC_PREFIX, is_temporary_topic};
+use ferrymq_engine::{Failure, TEMPORARY_TOPIC_PREFIX, is_temporary_topic, request};
 use ferrymq_objects::Queue;
 use ferrymq_types::{QueueName, ReasonCode};
 
@@ -31,8 +31,7 @@ impl Caller {
         self.ownership.identified.call_once(|| {
             self.connection.run_as(&self.client.asker.user);
             if self.client.asker.has_role() {
-                self.connection
-                    .tell(Request::Client(ClientRequest::AllowInspection));
+                self.connection.tell(request::AllowInspection);
             }
         });
     }
@@ -59,10 +58,7 @@ impl Caller {
         if !is_temporary_topic(topic) || stem.is_some_and(|stem| topic.contains(stem.as_str())) {
             return Ok(());
         }
-        let failure = Failure {
-            reason: ReasonCode::UNKNOWN_OBJECT_NAME,
-            object: Some(topic.to_owned()),
-        };
+        let failure = Failure::of(ReasonCode::UNKNOWN_OBJECT_NAME, &topic);
         Err(failure
             .explained("only the connection that created this temporary topic can subscribe to it"))
     }

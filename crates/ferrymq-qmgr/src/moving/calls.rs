@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ferrymq_engine::{ClientRequest, Failure, HandOverRequest, Request};
+use ferrymq_engine::{Failure, request};
 use ferrymq_objects::Usage;
 use ferrymq_proto::member_v1::{Flush, Prepare};
 use ferrymq_types::QueueName;
@@ -28,9 +28,7 @@ impl MemberCall for Flush {
 
 impl Answer for Flush {
     async fn answer(self, homes: &Homes) -> Result<(), Failure> {
-        let handle = homes.handle();
-        let request = Request::Client(ClientRequest::FlushPaused);
-        handle.connect().ask(request).await.map(drop)
+        homes.handle().connect().ask(request::FlushPaused).await
     }
 }
 
@@ -55,11 +53,7 @@ impl Answer for Prepare {
             return Ok(());
         };
         let name = QueueName::new(&self.queue).map_err(|_| unexpected())?;
-        let request = hand_over(HandOverRequest::ProvideQueue(name, usage));
-        handle.connect().ask(request).await.map(drop)
+        let request = request::ProvideQueue(name, usage);
+        handle.connect().ask(request).await
     }
-}
-
-pub(super) fn hand_over(request: HandOverRequest) -> Request {
-    Request::Client(ClientRequest::HandOver(Box::new(request)))
 }

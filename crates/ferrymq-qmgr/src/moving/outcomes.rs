@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use ferrymq_engine::{ClientReply, ClientRequest, Failure, HandOverRequest, Reply, Request};
+use ferrymq_engine::{Failure, request};
 use ferrymq_proto::member_v1::{Outcomes, Resolve};
 use ferrymq_proto::storage::StoredRow as _;
 use ferrymq_types::{
@@ -13,7 +13,6 @@ use ferrymq_types::{
     UnitOfWorkRow,
 };
 
-use super::calls::hand_over;
 use crate::engine_thread::handle::unexpected;
 use crate::homes::{Answer, Homes};
 use crate::replication::{MemberCall, Replication};
@@ -42,8 +41,8 @@ impl Answer for Outcomes {
     async fn answer(self, homes: &Homes) -> Result<(), Failure> {
         let handle = homes.handle();
         let horizon = Timestamp::from_millis(self.horizon_ms);
-        let request = hand_over(HandOverRequest::AdoptCommits(decode(&self)?, horizon));
-        handle.connect().ask(request).await.map(drop)
+        let request = request::AdoptCommits(decode(&self)?, horizon);
+        handle.connect().ask(request).await
     }
 }
 
@@ -58,17 +57,12 @@ impl Answer for Resolve {
         let handle = homes.handle();
         let (engine, age) = (handle.connect(), Duration::from_millis(self.age_ms));
         let id = unit(&self.member_id)?;
-        let Reply::UnitOfWork(Some(_)) = engine.ask(Request::GetUnitOfWork { id }).await? else {
+        if engine.ask(request::GetUnitOfWork { id }).await?.is_none() {
             return Err(ReasonCode::Q_MGR_NAME_ERROR.into());
-        };
-        let id = unit(&self.id)?;
-        match engine
-            .ask(Request::Client(ClientRequest::Resolve { id, age }))
-            .await?
-        {
-            Reply::UnitOfWork(row) => Ok(encode(row.as_slice(), Timestamp::ZERO)),
-            _ => Err(unexpected()),
         }
+        let id = unit(&self.id)?;
+        let row = engine.ask(request::ResolveOutcome { id, age }).await?;
+        Ok(encode(row.as_slice(), Timestamp::ZERO))
     }
 }
 
@@ -81,12 +75,7 @@ fn unit(bytes: &[u8]) -> Result<UnitOfWorkId, Failure> {
 pub(crate) async fn pass_on(homes: &Homes, heir: &QueueManagerName) -> Result<(), Failure> {
     let (engine, mut after) = (homes.handle().connect(), None);
     loop {
-        let page = engine
-            .ask(hand_over(HandOverRequest::Commits(after)))
-            .await?;
-        let Reply::Client(ClientReply::Commits(rows, horizon)) = page else {
-            return Err(unexpected());
-        };
+        let (rows, horizon) = engine.ask(request::ListCommits(after)).await?;
         let call = encode(&rows, horizon);
         homes.replication().ask_member(heir, 0, &call).await?;
         after = rows.last().map(|row| row.id);

@@ -165,7 +165,7 @@ impl Node {
                     return Ok(());
                 }
                 Err(error) if is_transient(&error) => {
-                    log_wait_for_cluster(name, &error);
+                    log_wait_for_cluster(Some(name), &error);
                 }
                 Err(error) => return Err(RunError::Metadata(error.to_string())),
             }

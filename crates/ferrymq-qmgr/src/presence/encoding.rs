@@ -44,7 +44,7 @@ pub(super) fn encode(presence: &Presence, started: Timestamp) -> Bytes {
         full: encode_names(&presence.full),
         lacks_space: presence.lacks_space,
         draining: encode_names(&presence.draining),
-        backlogs: presence.backlogs.as_ref().map(encode_backlogs),
+        backlogs: Some(encode_backlogs(&presence.backlogs)),
     };
     wire.encode_to_vec().into()
 }
@@ -92,7 +92,11 @@ pub(super) fn decode(value: &[u8]) -> Option<Presence> {
     presence.draining = decode_names(&wire.draining)?;
     presence.full = decode_names(&wire.full)?;
     presence.lacks_space = wire.lacks_space;
-    presence.backlogs = wire.backlogs.as_ref().and_then(decode_backlogs);
+    presence.backlogs = wire
+        .backlogs
+        .as_ref()
+        .and_then(decode_backlogs)
+        .unwrap_or_default();
     Some(presence)
 }
 
@@ -101,8 +105,11 @@ fn decode_names(names: &[String]) -> Option<BTreeSet<QueueName>> {
 }
 
 fn decode_backlogs(wire: &pb::Backlogs) -> Option<Backlogs> {
-    let mut backlogs = Backlogs::default();
-    (backlogs.queues, backlogs.is_truncated) = (decode_names(&wire.queues)?, wire.is_truncated);
+    let mut backlogs = Backlogs {
+        queues: decode_names(&wire.queues)?,
+        is_truncated: wire.is_truncated,
+        ..Backlogs::default()
+    };
     for answer in &wire.answers {
         let queue = QueueName::new(&answer.queue).ok()?;
         let member = QueueManagerName::new(&answer.member).ok()?;
@@ -157,7 +164,7 @@ mod tests {
         filled.answers.insert((queue.clone(), member), 9);
         let mut presence = Presence::new(ClusterName::new("C").unwrap());
         presence.offers.insert(queue, offer);
-        for backlogs in [None, Some(Backlogs::default()), Some(filled)] {
+        for backlogs in [Backlogs::default(), filled] {
             presence.backlogs = backlogs;
             assert_eq!(
                 decode(&encode(&presence, Timestamp::ZERO)).as_ref(),

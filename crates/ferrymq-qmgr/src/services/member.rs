@@ -23,7 +23,7 @@ use crate::commands::{CommandServer, members};
 use crate::engine_thread::handle::{stopping, unexpected};
 use crate::homes::{Answer, Homes};
 use crate::queue_managers::APPLY_TIMEOUT;
-use crate::replication::{MEMBER_CALL_BYTES_MAX, MemberCall};
+use crate::replication::{MEMBER_CALL_BYTES_MAX, MemberCall, failure_detail};
 use crate::services::server_trait::{apply, grpc_service};
 use crate::subscriptions;
 
@@ -62,10 +62,7 @@ async fn answer(
     server: &Arc<CommandServer>,
     request: pb::AskMemberRequest,
 ) -> Result<Bytes, Failure> {
-    let absent = || Failure {
-        reason: ReasonCode::Q_MGR_NOT_AVAILABLE,
-        object: Some(request.queue_manager.clone()),
-    };
+    let absent = || Failure::of(ReasonCode::Q_MGR_NOT_AVAILABLE, &request.queue_manager);
     let name = QueueManagerName::new(&request.queue_manager).map_err(|_| absent())?;
     let local = server.queue_managers().local(&name).ok_or_else(absent)?;
     if request.index > 0 {
@@ -138,7 +135,7 @@ impl UniformMember for MemberService {
         let request = self.admit(request).await?;
         let (reason, detail, body) = match answer(&self.0, request).await {
             Ok(body) => (0, None, body),
-            Err(failure) => (failure.reason.get(), failure.object, Bytes::new()),
+            Err(failure) => (failure.reason.get(), failure_detail(failure), Bytes::new()),
         };
         Ok(Response::new(pb::AskMemberResponse {
             reason,

@@ -1,7 +1,7 @@
 //! `ferrymq.admin.v1.Plans`: changes of several definitions, and their dry runs.
 
 use ferrymq_authority::Permission;
-use ferrymq_objects::{Command, OperatorMessage};
+use ferrymq_objects::OperatorMessage;
 use ferrymq_proto::admin_v1 as pb;
 use ferrymq_proto::admin_v1::plans_client::PlansClient;
 use ferrymq_proto::status::CallError;
@@ -113,14 +113,12 @@ impl PlansService {
         pb::plans_server::PlansServer::new(Self(admin.clone()))
     }
 
-    /// The enabled command version. It fails without a majority, as every change would.
-    async fn current_version(&self) -> Result<u32, Status> {
-        let metadata = self.0.server.host().metadata();
-        Box::pin(metadata.wait_newest_commands()).await;
-        match Box::pin(metadata.current()).await {
-            Ok(definitions) => Ok(definitions.command_version),
-            Err(error) => Err(call_error_with(error.reason(), error.to_string()).to_status()),
-        }
+    /// Fails without a majority, as every change would.
+    async fn catch_up(&self) -> Result<(), Status> {
+        let current = Box::pin(self.0.server.host().metadata().current()).await;
+        current
+            .map(drop)
+            .map_err(|error| call_error_with(error.reason(), error.to_string()).to_status())
     }
 
     /// Returns a warning, and the commands that authority records refuse. It is no error, so that a reviewer who may only display can check a plan.
@@ -181,8 +179,7 @@ impl PlansService {
                     .into_inner());
             }
         };
-        let is_stepwise =
-            self.current_version().await? < Command::VERSION_OF_PLANS && plan.total > 1;
+        self.catch_up().await?;
         let call = PlanCall {
             server: &self.0.server,
             local: &local,
@@ -191,15 +188,7 @@ impl PlansService {
             asker: None,
             seen: plan.seen,
         };
-        let warning = is_stepwise.then(|| OperatorMessage {
-            id: "FMQ8310W",
-            text: "Until all nodes run this release and an upgrade is confirmed, these changes would be made one by one.".to_owned(),
-        });
-        let checked = call.check().await.map(|()| Vec::from_iter(warning));
-        Ok(pb::PlanResponse {
-            is_stepwise,
-            ..response(plan.total, checked)?
-        })
+        response(plan.total, call.check().await.map(|()| Vec::new()))
     }
 
     async fn run(
@@ -253,9 +242,7 @@ impl pb::plans_server::Plans for PlansService {
         request: Request<Streaming<pb::PlanRequest>>,
     ) -> Result<Response<pb::PlanResponse>, Status> {
         let (request, _) = receive(&self.0, request).await?;
-        if self.current_version().await? < Command::VERSION_OF_PLANS {
-            return Ok(Response::new(pb::PlanResponse::default()));
-        }
+        self.catch_up().await?;
         let abandoned = CancellationToken::new();
         let _while_the_caller_waits = abandoned.clone().drop_guard();
         let (service, admin) = (self.clone(), self.0.clone());

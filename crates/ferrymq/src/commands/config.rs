@@ -2,14 +2,15 @@
 
 mod apply;
 mod import;
-mod runner;
 
 use std::path::Path;
 
 use ferrymq_conversion::text_file::Syntax;
-use ferrymq_mqsc::{
-    Change, FindingKind, Judgement, Rehearsal, ScriptCommand, Verdict, export_portable, findings,
-    lost_access, newly_exposed, propose, read_script, refused_publications, risks,
+use ferrymq_mqsc::export_portable;
+use ferrymq_operations::Operations as _;
+use ferrymq_scripts::{
+    Change, FindingKind, Judgement, Rehearsal, ScriptCommand, Verdict, findings, lost_access,
+    newly_exposed, propose, read_script, refused_publications, risks,
 };
 use serde::Serialize;
 
@@ -19,7 +20,6 @@ use crate::failure::Failure;
 use crate::invocation::{Connected, Invocation, Retry};
 use crate::output::plural;
 use crate::text_input::read_text;
-use runner::Runner;
 
 pub(crate) async fn run(
     invocation: &mut Invocation,
@@ -34,8 +34,8 @@ pub(crate) async fn run(
             plan,
             based_on,
             dry_run,
-            allow_partial,
-        } => apply::run(invocation, &plan, based_on, dry_run, allow_partial).await,
+            allow_partial: _,
+        } => apply::run(invocation, &plan, based_on, dry_run).await,
         ConfigCommand::Import {
             from,
             file,

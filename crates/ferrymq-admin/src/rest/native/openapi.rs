@@ -4,12 +4,13 @@ use std::sync::{Arc, LazyLock};
 
 use axum::Json;
 use axum::extract::State;
+use ferrymq_operations::DEAD_LETTER_FACTS;
 use serde_json::{Map, Value, json};
 use utoipa::OpenApi;
 
 use super::{PROBLEM_JSON, Problem, cluster, dead_letters, jobs, messages, queues};
 use crate::app::App;
-use crate::console::Page;
+use crate::console::page::Page;
 use crate::console::ui::prose::markdown;
 use crate::console::ui::{self, Html, Table, cells};
 
@@ -45,6 +46,12 @@ static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
             field["type"] = kind;
         }
     }
+    let dead_letter = &mut document["components"]["schemas"]["DeadLetter"];
+    for fact in DEAD_LETTER_FACTS {
+        dead_letter["properties"][fact.key] =
+            json!({"type": ["string", "null"], "description": fact.description});
+    }
+
     let paths = document["paths"]
         .as_object_mut()
         .into_iter()

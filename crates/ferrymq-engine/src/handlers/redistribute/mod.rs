@@ -25,7 +25,7 @@ use crate::dead_letters::DeadLetters;
 use crate::entry::{Entry, Key, row_of};
 use crate::events::Events;
 use crate::handlers::moves::move_handler;
-use crate::handlers::planning::{Plan, planning_handler};
+use crate::handlers::relocation::{Plan, relocation_handler};
 use crate::jobs::Jobs;
 use crate::journal::Journal;
 use crate::limits::MOVE_SCANS_PER_STEP;
@@ -256,13 +256,8 @@ impl RedistributeHandler<'_> {
         let name = queue.name().clone();
         for ((key, entry), row) in parcel.iter().zip(&mut rows) {
             let length = u64::from(entry.length).saturating_add(HEADER_BYTES);
-            let packed = transit::pack(
-                self.catalog,
-                &mut row.descriptor,
-                (queue, key.sequence),
-                entry,
-            );
-            if packed.is_none() || self.queues.check_room(&way, length).is_err() {
+            transit::pack(&mut row.descriptor, (queue, key.sequence), entry);
+            if self.queues.check_room(&way, length).is_err() {
                 return;
             }
         }
@@ -275,7 +270,7 @@ impl RedistributeHandler<'_> {
         }
         for ((key, _), row) in parcel.iter().zip(&rows) {
             let (from, to) = ((round.queue, key.sequence), (&name, &target.queue_manager));
-            planning_handler!(self).plan_departure(step, from, row, to, &way, &mut round.plan);
+            relocation_handler!(self).plan_departure(step, from, row, to, &way, &mut round.plan);
             self.redistribution
                 .note_departure(round.queue, key.sequence);
             if let Some(queue) = self.queues.get(round.queue) {
@@ -298,7 +293,7 @@ impl RedistributeHandler<'_> {
         }
         for ((key, _), row) in parcel.iter().zip(&rows) {
             let from = (round.queue, key.sequence);
-            let back = planning_handler!(self).plan_recall(step, from, row, &mut round.plan);
+            let back = relocation_handler!(self).plan_recall(step, from, row, &mut round.plan);
             if let Some((queue, sequence, due)) = back {
                 round.scan.hold_channel();
                 let newest = Sequence::new(self.journal.last_sequence());

@@ -3,6 +3,7 @@
 use ferrymq_metadata::{Dependency, Plan, ProposeError};
 use ferrymq_mqsc::{Answer, without_secrets};
 use ferrymq_objects::OperatorMessage;
+use ferrymq_scripts::authentication_warning;
 use ferrymq_types::ReasonCode;
 use tokio::sync::MutexGuard;
 use tokio_util::sync::CancellationToken;
@@ -115,7 +116,9 @@ async fn commit(executor: &Executor<'_>, entry: &Plan, checked: &Checked) -> Res
 
 /// The definitions have changed by now, so a failure is only a warning.
 pub(super) async fn follow_up(executor: &Executor<'_>, needs: &Needs) -> Vec<OperatorMessage> {
-    let mut remarks = Vec::new();
+    let objects = executor.objects();
+    let mut actions = needs.for_authentication.iter();
+    let mut remarks = Vec::from_iter(actions.find_map(|it| authentication_warning(&objects, it)));
     let unfinished = |step: &str, cause: String| OperatorMessage {
         id: "FMQ8307W",
         text: format!("The plan was applied, but {step} failed: {cause}"),

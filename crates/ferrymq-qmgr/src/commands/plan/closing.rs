@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use ferrymq_engine::{ClientRequest, Reply, Request};
+use ferrymq_engine::request;
 use ferrymq_mqsc::Answer;
-use ferrymq_objects::Command;
 use ferrymq_types::{QueueName, ReasonCode};
 
 use super::{Failure, Refusals, collect_refusals};
@@ -34,10 +33,8 @@ impl CheckIdle {
         handle: &QueueManagerHandle,
     ) -> Result<(), ferrymq_engine::Failure> {
         let queue = QueueName::new(&self.queue).map_err(|_| unexpected())?;
-        let request = Request::Client(ClientRequest::StatisticsOf(queue.clone()));
-        let Reply::Queues(queues) = handle.connect().ask(request).await? else {
-            return Err(unexpected());
-        };
+        let request = request::StatisticsOf(queue.clone());
+        let queues = handle.connect().ask(request).await?;
         match queues.get(&queue) {
             Some(it) if it.depth > 0 => Err(ReasonCode::Q_NOT_EMPTY.into()),
             Some(it) if it.input_handles > 0 || it.output_handles > 0 || it.uncommitted > 0 => {
@@ -61,10 +58,6 @@ impl Executor<'_> {
         };
         let here = call.clone().answer(&self.local.handle).await;
         here.map_err(|failure| Answer::failed(failure.reason, name))?;
-        // Members of release 0.2.0 cannot be asked without closing the queue.
-        if self.definitions().command_version < Command::VERSION_OF_HOMES {
-            return Ok(());
-        }
         let replication = self.server.replication();
         let answers = replication.ask_members(others.names(), 0, &call).await;
         for (member, answer) in others.names().iter().zip(answers) {

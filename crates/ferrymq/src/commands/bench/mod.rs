@@ -16,6 +16,7 @@ mod rows;
 
 use ferrymq_client::{Client, wire};
 use ferrymq_launcher::cpu_seconds;
+use ferrymq_operations::Operations as _;
 use std::sync::Arc;
 use tokio::task::JoinSet;
 
@@ -26,8 +27,6 @@ use crate::invocation::{Invocation, Retry};
 use body::{Others, Run};
 use load::{Load, Seen};
 use report::{Latency, Report, Tally};
-
-pub(crate) use body::BODY_LENGTH_MIN;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Workload {

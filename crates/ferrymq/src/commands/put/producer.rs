@@ -7,17 +7,17 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ferrymq_client::{Connection, ConnectionError, InDoubt, Outcome, wire};
-use ferrymq_message::id_text;
+use ferrymq_operations::id_text;
 use ferrymq_types::ReasonCode;
 use futures::FutureExt as _;
 use serde::Serialize;
 use tokio::task::JoinSet;
 
 use super::Source;
-use crate::commands::TIMEOUT_DEFAULT;
 use crate::failure::Failure;
 use crate::invocation::Invocation;
 use crate::output::plural;
+use crate::time_limit::TIMEOUT_DEFAULT;
 
 /// Puts that are sent together.
 const BATCH: usize = 128;
