@@ -141,8 +141,14 @@ impl Protection {
         later: impl IntoIterator<Item = T>,
     ) -> Option<Self> {
         if reason == ReasonCode::NONE {
-            // Locked messages stay, and so do those on the other members of a uniform cluster.
-            let leaves_messages = has_id(lines, "FMQ8318W") || has_id(lines, "FMQ9760W");
+            // Locked messages stay. So do those on other members, which matters only if the script goes on to expose them.
+            let is_exposed = |queue: QueueName| {
+                later
+                    .into_iter()
+                    .any(|it| exposes_queue(it.as_ref(), &queue))
+            };
+            let leaves_messages = has_id(lines, "FMQ8318W")
+                || left_on_other_members(command, lines).is_some_and(is_exposed);
             return leaves_messages.then_some(Self::Removal);
         }
         let is_usual = parse(command).is_ok_and(|it| is_usual(&it, reason, lines, later));
@@ -154,6 +160,31 @@ fn has_id(lines: &[String], id: &str) -> bool {
     lines.iter().any(|line| line.starts_with(id))
 }
 
+/// The queue of a `MOVE` or `CLEAR` that may still have messages on other members of a uniform cluster.
+fn left_on_other_members(command: &str, lines: &[String]) -> Option<QueueName> {
+    let statement = has_id(lines, "FMQ9760W").then(|| parse(command).ok())??;
+    if let Statement::MoveQueue { from: name, .. } | Statement::ClearQueue { name } = statement {
+        return Some(name);
+    }
+    None
+}
+
+/// Whether a command deletes `queue`, routes to it, or may grant access to it. Each of those acts on all members.
+fn exposes_queue(command: &str, queue: &QueueName) -> bool {
+    let Some(statement) = parse(command).ok().filter(may_expose) else {
+        return false;
+    };
+    keywords(command).iter().any(|it| {
+        let value = it.value.as_deref().unwrap_or_default();
+        let is_queue = QueueName::are_same(value, queue.as_str());
+        match it.word.as_str() {
+            "PROFILE" => is_queue || value.contains(['*', '?']),
+            "RNAME" | "TARGET" | "TARGQ" => is_queue,
+            _ => is_queue && matches!(statement, Statement::Delete { .. }),
+        }
+    })
+}
+
 /// Whether a script that runs for the first time, or again, is expected to get this answer.
 fn is_usual<T: AsRef<str>>(
     statement: &Statement,
@@ -162,6 +193,8 @@ fn is_usual<T: AsRef<str>>(
     later: impl IntoIterator<Item = T>,
 ) -> bool {
     let is_absent = NOT_FOUND.contains(&reason) || OTHER_TYPE.contains(&reason);
+    // Not for a `MOVE` or `CLEAR`: a misspelt name would leave messages to a later purge or grant.
+    let is_ibm_default = |name: &str| is_absent && name.starts_with("SYSTEM.");
     // Any other name that is not found may be misspelt.
     let is_expected_to_be_absent = |name: &str| {
         let names_it = |command: T| {
@@ -171,14 +204,16 @@ fn is_usual<T: AsRef<str>>(
                     if QueueName::are_same(&other, name)
             )
         };
-        is_absent && (name.starts_with("SYSTEM.") || later.into_iter().any(names_it))
+        is_absent && later.into_iter().any(names_it)
     };
     if let Statement::Define { .. } = statement {
         ALREADY_EXISTS.contains(&reason) || OTHER_TYPE.contains(&reason)
     } else if let Statement::Alter { name, .. } = statement {
-        is_expected_to_be_absent(name)
+        is_ibm_default(name) || is_expected_to_be_absent(name)
     } else if let Statement::StopChannel { name, .. } = statement {
-        reason == mqrccf::CHANNEL_NOT_ACTIVE || is_expected_to_be_absent(name.as_str())
+        reason == mqrccf::CHANNEL_NOT_ACTIVE
+            || is_ibm_default(name.as_str())
+            || is_expected_to_be_absent(name.as_str())
     } else if let Statement::ClearQueue { name } = statement {
         is_expected_to_be_absent(name.as_str())
     } else if let Statement::MoveQueue { from, .. } = statement {
@@ -209,21 +244,28 @@ pub fn may_expose(statement: &Statement) -> bool {
             !attributes.iter().all(|(keyword, value)| {
                 is_tuning(keyword, value)
                     || keyword == "CHLTYPE"
-                    || (keyword == "AUTHREC" && value.as_str() == Some("ENABLED"))
+                    || (matches!(keyword, "AUTHREC" | "CHLAUTH")
+                        && value.as_str() == Some("ENABLED"))
             })
         }
         Statement::ChangeAuthorities { change, .. } => {
             !matches!(change, AuthorityChange::Set { add, .. } if add.is_empty())
         }
         Statement::SetChannelRule {
-            attributes, change, ..
+            profile,
+            attributes,
+            change,
+            ..
         } => {
             let has = |keyword, value| {
                 attributes.get(keyword).and_then(AttributeValue::as_str) == Some(value)
             };
             let blocks = match change {
                 RuleChange::Add => {
-                    has("USERSRC", "NOACCESS") || attributes.get("ADDRLIST").is_some()
+                    // The users of a narrower profile would replace those of a wider one.
+                    has("USERSRC", "NOACCESS")
+                        || attributes.get("ADDRLIST").is_some()
+                        || (profile == "*" && attributes.get("USERLIST").is_some())
                 }
                 RuleChange::Replace => has("USERSRC", "NOACCESS"),
                 RuleChange::Remove | RuleChange::RemoveAll => false,
@@ -283,6 +325,8 @@ pub struct FailureRule {
     failed: Option<String>,
     /// A later change may depend on the interrupted one, and would succeed once a failover has ended.
     interruption: Option<ReasonCode>,
+    /// The queues that only this member has emptied, and the beginning of that command. It is for a script whose rest is unknown.
+    partly_emptied: Vec<(QueueName, String)>,
 }
 
 impl FailureRule {
@@ -300,6 +344,9 @@ impl FailureRule {
         {
             self.interruption.get_or_insert(reason);
         }
+        let left = left_on_other_members(command, lines);
+        self.partly_emptied
+            .extend(left.map(|queue| (queue, summary(command))));
         // The node applies the rule too, to the commands of one request.
         if self.failed.is_none()
             && (is_refused_by_rule(lines)
@@ -315,10 +362,19 @@ impl FailureRule {
         self.failed.is_some() || self.interruption.is_some()
     }
 
+    /// Whether every command may run, so that several can be sent at once.
+    #[must_use]
+    pub const fn is_clear(&self) -> bool {
+        !self.has_failed() && self.partly_emptied.is_empty()
+    }
+
     /// The answer to give in place of running `command`.
     #[must_use]
     pub fn refusal(&self, command: &str) -> Option<Answer> {
-        let statement = self.has_failed().then(|| parse(command).ok())??;
+        let mut partly_emptied = self.partly_emptied.iter();
+        let partial = partly_emptied.find(|(queue, _)| exposes_queue(command, queue));
+        let failed = self.failed.as_ref().or(partial.map(|it| &it.1));
+        let statement = (failed.is_some() || self.has_failed()).then(|| parse(command).ok())??;
         let may_expose = may_expose(&statement);
         if let Some(reason) = self.interruption {
             let text = format!(
@@ -326,9 +382,9 @@ impl FailureRule {
             );
             return (may_expose || statement.action().is_some()).then(|| not_run(text, reason));
         }
-        let failed = self.failed.as_ref().filter(|_| may_expose)?;
+        let failed = failed.filter(|_| may_expose)?;
         let text = format!(
-            "Not run, because \"{failed}\" was to empty a queue or restrict access, and did not. Correct that, and then run the refused commands in order."
+            "Not run, because \"{failed}\" was to empty a queue or restrict access, and did not. Correct that, and then run the refused commands in order: until then, their restrictions are not in effect either."
         );
         Some(not_run(text, mqrccf::COMMAND_FAILED))
     }

@@ -310,7 +310,7 @@ impl Executor<'_> {
             if parse(command).is_ok_and(|it| is_ignorable(&it, answer.reason))
                 && !is_display(command)
             {
-                warn!(id = "FMQ9106W", qmgr = %self.name(), "startup scripts: {} is ignored: {}", quoted(command), answer.lines.join(" "));
+                warn!(id = "FMQ9114W", qmgr = %self.name(), "startup scripts: {} is ignored: {}", quoted(command), answer.lines.join(" "));
             }
             refusals.push((position, answer));
         }

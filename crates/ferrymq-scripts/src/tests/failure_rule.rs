@@ -83,6 +83,7 @@ fn only_commands_that_cannot_expose_messages_run_after_a_failure() {
         ALTER QLOCAL(Q) GET(ENABLED);ALTER QMGR AUTHREC(DISABLED);START CHANNEL(A);CLEAR QL(Q);MOVE QL(Q) TOQLOCAL(B)";
     let run = "SET AUTHREC PROFILE(Q) # AUTHRMV(GET);SET AUTHREC PROFILE(Q) # AUTHADD(NONE);ALTER QMGR AUTHREC(ENABLED);\
         SET CHLAUTH(A) TYPE(ADDRESSMAP) ADDRESS('*') USERSRC(NOACCESS);SET CHLAUTH(*) TYPE(BLOCKADDR) ADDRLIST('11.*');\
+        SET CHLAUTH(*) TYPE(BLOCKUSER) USERLIST('eve');ALTER QMGR CHLAUTH(ENABLED);\
         ALTER QLOCAL(Q) GET(DISABLED) MAXDEPTH(9);ALTER CHANNEL(A) CHLTYPE(SVRCONN) DESCR('x');STOP CHANNEL(A);DISPLAY QL(Q)";
     for (commands, expected) in [(refused, true), (run, false)] {
         for command in expand(commands) {
@@ -114,6 +115,8 @@ fn the_usual_answers_to_a_repeated_script_are_no_failure() {
             Answer::queue_moved(1, 1, None),
             true,
         ),
+        ("MOVE QL(SYSTEM.A) TOQLOCAL(B)", unknown("SYSTEM.A"), true),
+        ("CLEAR QL(SYSTEM.A)", unknown("SYSTEM.A"), true),
         ("STOP CHANNEL(A)", other(mqrccf::CHANNEL_NOT_ACTIVE), false),
         (
             "STOP CHANNEL(A);DEFINE CHANNEL(A) CHLTYPE(RCVR)",
@@ -140,6 +143,28 @@ fn the_usual_answers_to_a_repeated_script_are_no_failure() {
             is_failure,
             "{script} {answer:?}"
         );
+    }
+}
+
+#[test]
+fn regression_messages_on_other_members_stop_only_commands_that_expose_them() {
+    let lines = ["FMQ9760W: This covered only QM1.".to_owned()];
+    for (next, is_refused) in [
+        ("ALTER QLOCAL(A) PUT(ENABLED)", false),
+        ("START CHANNEL(C)", false),
+        ("SET AUTHREC PROFILE(B) # AUTHADD(GET)", false),
+        ("SET AUTHREC PROFILE(A) # AUTHADD(GET)", true),
+        ("SET AUTHREC PROFILE('**') # AUTHADD(GET)", true),
+        ("DEFINE QALIAS(B) TARGET(A)", true),
+        ("DELETE QL(A) PURGE", true),
+    ] {
+        let next = expand(next);
+        // The rest of a script from a pipe is not known.
+        for later in [&next[..], &[]] {
+            let mut rule = FailureRule::default();
+            rule.note("MOVE QL(A) TOQLOCAL(B)", ReasonCode::NONE, &lines, later);
+            assert_eq!(rule.refusal(&next[0]).is_some(), is_refused, "{next:?}");
+        }
     }
 }
 

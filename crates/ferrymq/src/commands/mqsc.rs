@@ -339,7 +339,7 @@ impl Script {
                 if defines(statement)
                     && self.connected.is_some()
                     && !self.is_shell
-                    && !self.rule.has_failed() =>
+                    && self.rule.is_clear() =>
             {
                 let response = self.define(invocation, &command).await?;
                 return Ok(self.keep(command, &response));

@@ -123,6 +123,8 @@ struct Script {
     replaced: Vec<Command>,
     /// Each queue with messages that is to be emptied, and the definitions at that command.
     to_empty: Vec<(QueueName, Arc<QueueManager>)>,
+    /// A queue that gets a reader before it is emptied, and may have messages on other members.
+    read_elsewhere: Option<QueueName>,
     emptied: BTreeSet<QueueName>,
     /// It moves messages, or starts a channel that is stopped.
     releases_messages: bool,
@@ -137,6 +139,7 @@ impl Script {
             last: Stage::default(),
             replaced: Vec::new(),
             to_empty: Vec::new(),
+            read_elsewhere: None,
             emptied: BTreeSet::new(),
             releases_messages: false,
         }
@@ -155,6 +158,15 @@ impl Script {
     ) -> Result<(), Box<Answer>> {
         let local = executor.local;
         self.emptied.extend(emptied_queue(statement));
+        let known = self.before.queue_managers.get(executor.name());
+        if let Some(queue) = queue_to_empty(statement)
+            && known.is_some_and(|it| {
+                it.queues.contains_key(&queue) && gains_reader(it, objects, &queue)
+            })
+            && executor.has_messages_elsewhere(queue.clone()).await
+        {
+            self.read_elsewhere.get_or_insert(queue);
+        }
         if let Some(queue) = queue_to_empty(statement)
             && matches!(depth(local, &queue).await, Ok(1..))
         {
@@ -211,13 +223,19 @@ impl Script {
             .queue_managers
             .get(me)
             .zip(self.after.queue_managers.get(me));
-        let grants_early = change.is_some_and(|(before, _)| {
+        let read_early = change.and_then(|(before, _)| {
             let mut to_empty = self.to_empty.iter();
-            !is_serving && to_empty.any(|(queue, state)| gains_reader(before, state, queue))
+            to_empty.find_map(|(queue, state)| gains_reader(before, state, queue).then_some(queue))
+        });
+        let exposed = read_early
+            .filter(|_| is_serving)
+            .or(self.read_elsewhere.as_ref());
+        let exposed = exposed.map(|queue| {
+            format!("they give queue {queue} a reader before it is emptied. Empty it first")
         });
         Forecast {
-            must_finish: must_finish || grants_early,
-            exposure: own.or_else(|| {
+            must_finish: must_finish || (read_early.is_some() && !is_serving),
+            exposure: own.or(exposed).or_else(|| {
                 self.other_members(me)
                     .find_map(|it| self.exposure(it, true))
             }),

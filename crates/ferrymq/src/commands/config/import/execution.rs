@@ -143,7 +143,7 @@ impl<'a> Execution<'a> {
         {
             let key = statement.action().and_then(|it| it.key());
             if key.is_none_or(|it| self.overwritten.contains(&it))
-                || self.rule.has_failed()
+                || !self.rule.is_clear()
                 || batch.len() >= COMMANDS_TOGETHER_MAX
                 || bytes >= BYTES_TOGETHER_MAX
             {
