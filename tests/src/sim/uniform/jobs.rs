@@ -76,6 +76,12 @@ impl World {
         if self.dice.percent(70) {
             programs = vec![programs[0]; programs.len()];
         }
+        // A documented limit: prefetching jobs on several suspended members can take a message from each other.
+        for program in programs.iter_mut().filter(|_| suspended.len() > 1) {
+            if let Ending::Prefetches(rest) = program.ending {
+                program.ending = Ending::Idles(rest);
+            }
+        }
         for _ in 0..ROUNDS_MAX {
             for (member, program) in (1..).zip(&programs) {
                 self.start_job(member, *program);
