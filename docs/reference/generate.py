@@ -24,6 +24,7 @@ TYPES = {
     "Interval": "duration",
     "LogFormat": "string",
     "PathBuf": "path",
+    "AmqpAddress": "address",
     "SocketAddr": "address",
     "String": "string",
     "u32": "integer",
