@@ -51,8 +51,12 @@ impl ScriptCommand {
     /// The text to run. That of an unreadable command is unreadable too, even if hiding a password has mended it.
     #[must_use]
     pub fn text_to_run(&self) -> String {
-        let unreadable = || parse(&self.text).is_err().then(|| self.text.clone());
-        self.runnable_text().or_else(unreadable).unwrap_or_default()
+        // It keeps its keywords, by which the rule for failures judges it.
+        let unreadable = || match parse(&self.text) {
+            Ok(_) => format!("{} (", self.text),
+            Err(_) => self.text.clone(),
+        };
+        self.runnable_text().unwrap_or_else(unreadable)
     }
 
     /// As much of it as tells it from others, on one line.

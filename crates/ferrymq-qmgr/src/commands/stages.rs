@@ -224,6 +224,9 @@ fn quoted(command: &str) -> String {
 }
 
 fn describe_missed(command: &str, answer: &Answer) -> String {
+    if command.is_empty() {
+        return "an unreadable command may restrict access. Correct or remove it".to_owned();
+    }
     format!(
         "{} restricts access or empties a queue, and fails: {} Correct or remove that command",
         quoted(command),
