@@ -125,10 +125,12 @@ impl Servers {
     fn server(&self, port: Port) -> Arc<Server> {
         let host = self.replication.host().clone();
         let configured = &host.config().limits;
-        let mut limits = Limits::default();
-        limits.handshake_timeout = configured.handshake_timeout.0;
-        limits.incomplete_bytes_max =
-            usize::try_from(configured.connection_memory.0).unwrap_or(usize::MAX);
+        let limits = Limits {
+            handshake_timeout: configured.handshake_timeout.0,
+            incomplete_bytes_max: usize::try_from(configured.connection_memory.0)
+                .unwrap_or(usize::MAX),
+            ..Limits::default()
+        };
         Arc::new(Server {
             host,
             gate: Gate::new(self.security.clone(), self.replication.clone(), port),

@@ -9,10 +9,13 @@ use ferrymq_client::{
 };
 
 #[expect(dead_code, reason = "it only has to compile")]
-async fn program(options: ConnectionOptions, client: Client) -> Result<(), Box<dyn std::error::Error>> {
+async fn program(
+    options: ConnectionOptions,
+    client: Client,
+) -> Result<(), Box<dyn std::error::Error>> {
     let options = options.on_event(|event| match event {
         Event::Moved { queue_manager, .. } | Event::MoveFailed { queue_manager, .. } => {
-            println!("{queue_manager}");
+            assert_eq!(queue_manager, "QM1");
         }
         _ => {}
     });
@@ -21,15 +24,15 @@ async fn program(options: ConnectionOptions, client: Client) -> Result<(), Box<d
     let _ = Value::String("a".into());
     match connection.put(put).await {
         Ok(Receipt { queue_manager, .. }) | Err(ConnectionError::BackedOut { queue_manager }) => {
-            println!("{queue_manager}");
+            assert_eq!(queue_manager, "QM1");
         }
         Err(ConnectionError::InDoubt(doubt)) => {
             let _: Outcome = connection.resolve(&doubt, Duration::ZERO).await?;
         }
         Err(error) => assert_eq!(error.reason(), ReasonCode::Q_FULL),
     }
-    let _: Transaction = connection.transaction();
-    let _: MessageConsumer = connection.consume(Get::queue("A"), 1);
+    drop::<Transaction>(connection.transaction());
+    drop::<MessageConsumer>(connection.consume(Get::queue("A"), 1));
     let _: RequestHandle = connection.requester(ReplyQueue::default()).await?;
     let _: Session = client.session().await?;
     Ok(())

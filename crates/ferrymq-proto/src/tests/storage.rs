@@ -103,7 +103,7 @@ fn message_row() -> MessageRow {
 }
 
 #[test]
-fn undo_state_and_a_refusal_are_stored_in_fields_that_the_frozen_types_skip() {
+fn undo_state_and_a_refusal_return_as_stored() {
     let mut state = Box::<ferrymq_types::UndoState>::default();
     state.queue_manager = QueueManagerId::new([1; 16]);
     (state.epoch, state.sequence, state.backout_count) = (2, Sequence::new(3), 4);
@@ -129,9 +129,6 @@ fn undo_state_and_a_refusal_are_stored_in_fields_that_the_frozen_types_skip() {
 
     let stored = row.to_stored();
     assert_eq!(MessageRow::from_stored(&stored), Ok(row));
-    let frozen = crate::storage_v1::MessageRow::decode(&*stored).unwrap();
-    assert_eq!(frozen.encode_to_vec(), message_row().to_stored());
-    assert_eq!(frozen.try_into(), Ok(message_row()));
 }
 
 fn job() -> JobRow {

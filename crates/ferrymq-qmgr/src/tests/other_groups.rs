@@ -27,8 +27,10 @@ async fn regression_a_change_that_coincides_with_the_timer_is_not_missed() {
     let mut follow = pin!(other_groups::follow(&observer));
     let (mut entries, key) = (host.gossip().watch("replicas"), format!("{name} 99"));
     for epoch in 100..116 {
-        let mut view = GroupStatus::default();
-        view.epoch = epoch;
+        let view = GroupStatus {
+            epoch,
+            ..GroupStatus::default()
+        };
         let value = view.encode();
         host.gossip().publish("replicas", &key, Some(value.clone()));
         let arrived = entries.wait_for(|all| all.get(&key).is_some_and(|it| it.value == value));

@@ -281,8 +281,10 @@ pub(super) async fn answer(
 }
 
 fn from_proto(response: pb::DigestRowsResponse) -> Option<RowDigests> {
-    let mut range = RowDigests::default();
-    range.position = Position::new(response.position);
+    let mut range = RowDigests {
+        position: Position::new(response.position),
+        ..RowDigests::default()
+    };
     for (key, digest) in response.keys.iter().zip(response.digests) {
         range.rows.insert(RowKey::new(key)?, digest);
     }
@@ -297,13 +299,14 @@ mod tests {
     use super::*;
 
     fn range(rows: &[(u64, u64)], next: Option<u64>) -> RowDigests {
-        let mut range = RowDigests::default();
-        range.rows = rows
+        let rows = rows
             .iter()
-            .map(|(key, digest)| (RowKey::account(*key), *digest))
-            .collect();
-        range.next = next.map(RowKey::account);
-        range
+            .map(|(key, digest)| (RowKey::account(*key), *digest));
+        RowDigests {
+            rows: rows.collect(),
+            next: next.map(RowKey::account),
+            ..RowDigests::default()
+        }
     }
 
     #[test]
