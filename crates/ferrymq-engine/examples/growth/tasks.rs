@@ -113,6 +113,7 @@ mod tests {
 
     /// Functions whose timer is a deadline, a retry, or a wait within one operation or connection.
     const WAITS: &str = "
+        migrate::wait_for_command_version
         amqp/driver::poll_move amqp/driver::poll_pause amqp/repeats::search amqp/wire::answer_first_declares amqp/wire::close amqp/wire::new
         application/session::ask autoconfig/runner::pause backup/freshness::catch_up_replica backup/mod::pace
         backup/participant::pin backup/prepared::keep channels/initiator/commands::wait_if_stopping channels/locator::until_active
